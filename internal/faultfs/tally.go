@@ -33,6 +33,9 @@ type FaultTally struct {
 	Returned int `json:"returned"` // calls that returned to a living caller
 	Failed   int `json:"failed"`   // with [Selection.Errno]
 
+	// HungFor is the longest time for which some call was blocked without interruption.
+	HungFor time.Duration `json:"hung_for_ns,omitempty"`
+
 	Transfers int   `json:"transfers"` // requests to read or write
 	Throttled int   `json:"throttled"` // requests that waited at a fault's rate limit
 	Completed int   `json:"completed"` // transfers that succeeded
@@ -49,6 +52,7 @@ func SumTallies(all []FaultTally) (sum FaultTally) {
 		sum.Timed += t.Timed
 		sum.Delays = append(sum.Delays, t.Delays...)
 		sum.Hung += t.Hung
+		sum.HungFor = max(sum.HungFor, t.HungFor)
 		sum.Returned += t.Returned
 		sum.Failed += t.Failed
 		sum.Transfers += t.Transfers
@@ -82,6 +86,19 @@ type runningTally struct {
 	mu     sync.Mutex
 	counts FaultTally
 	delays stats.Reservoir
+
+	blocked      int // calls that hang now
+	blockedSince time.Time
+}
+
+// addBlocked changes the number of calls that hang, and updates HungFor.
+func (t *runningTally) addBlocked(calls int) {
+	if t.blocked == 0 {
+		t.blockedSince = time.Now()
+	} else {
+		t.counts.HungFor = max(t.counts.HungFor, time.Since(t.blockedSince))
+	}
+	t.blocked += calls
 }
 
 // SetRules records the rules that have just taken effect. Calls of it must not overlap.
@@ -116,6 +133,7 @@ func (b *TallyBook) Read() Enforced {
 	page := b.current()
 	out := Enforced{Rules: page.rules, Tallies: map[int]FaultTally{}}
 	Receipt(page.tallies).update(func(t *runningTally) {
+		t.addBlocked(0)
 		counts := t.counts
 		counts.Elapsed, counts.Delays = time.Since(t.since), t.delays.Values()
 		out.Tallies[t.ID] = counts
@@ -147,6 +165,9 @@ func (r Receipt) Begin(call Call, d Decision) {
 		t.counts.Hung += oneIf(d.Hang && !call.Part)
 		t.counts.Transfers += oneIf(call.Bytes > 0)
 		t.counts.Throttled += oneIf(d.Throttled)
+		if d.Hang {
+			t.addBlocked(1)
+		}
 		if isDelayed && d.Delay == 0 { // a random delay can be 0
 			t.delays.Add(0)
 		}
@@ -168,6 +189,9 @@ func (r Receipt) End(call Call, d Decision, errno syscall.Errno) {
 	r.update(func(t *runningTally) {
 		t.counts.Returned += oneIf(!call.Part && errno != syscall.EINTR)
 		t.counts.Failed += oneIf(errno != 0 && errno == t.Errno)
+		if d.Hang {
+			t.addBlocked(-1)
+		}
 		if errno == 0 && call.Bytes > 0 {
 			t.counts.Completed++
 			t.counts.Bytes += int64(call.Bytes)

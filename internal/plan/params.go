@@ -42,8 +42,8 @@ func (p Params) String(name string) string { s, _ := p[name].(string); return s 
 // Bool returns the boolean parameter name, or false if it is not set.
 func (p Params) Bool(name string) bool { b, _ := p[name].(bool); return b }
 
-// Has reports whether the parameter was given or defaulted.
-func (p Params) Has(name string) bool { _, ok := p[name]; return ok }
+// Has reports whether the parameter was given or defaulted. A measured value that is null counts as missing.
+func (p Params) Has(name string) bool { return p[name] != nil }
 
 // Clone returns a copy that can be changed.
 func (p Params) Clone() Params { return maps.Clone(p) }

@@ -230,6 +230,8 @@ func (t *syscallTrap) applyRules(l *seccomp.Listener, c seccomp.Call, op faultfs
 	}
 	if receipt != nil && l.IsPending(c.ID) {
 		receipt.End(call, d, d.Errno)
+	} else if d.Hang {
+		receipt.End(call, d, syscall.EINTR)
 	}
 	return d.Errno
 }

@@ -190,21 +190,35 @@ func (s ruleEvidence) summarize(found *fault.Findings, values map[string]any, al
 	values["percent"] = 100 * float64(hits) / float64(max(of, hits))
 	count := fmt.Sprintf("%d of %s", hits, formatOpCount(max(of, hits), s.Op))
 	requested := ""
-	if 0 < s.Share && s.Share < 1 {
-		values["sigma_percent"] = 100 * fault.ProportionStdErr(s.Share, of)
+	isPartial := 0 < s.Share && s.Share < 1
+	if isPartial {
 		requested = fmt.Sprintf(" (requested %.4g%%)", 100*s.Share)
+	}
+	if isPartial || s.Kind == "disk.error" || s.Kind == "disk.corrupt" {
+		values["sigma_percent"] = 100 * fault.ProportionStdErr(s.Share, of)
 	}
 
 	switch {
 	case s.isDelay():
 		return fmt.Sprintf("%s; %s delayed%s", s.summarizeDelay(values, all.Delays), count, requested)
 	case s.Kind == "disk.hang":
-		values["returned"] = all.Returned
+		values["returned"], values["on_ns"] = all.Returned, int64(s.shortestHang())
 		return count + " blocked" + requested
 	case s.Kind == "disk.corrupt":
 		return count + " returned flipped bits" + requested
 	}
 	return count + " failed with " + cmp.Or(d.String("errno"), "ENOSPC") + requested
+}
+
+// shortestHang returns the shortest time for which a node that met the fault was blocked.
+func (s ruleEvidence) shortestHang() time.Duration {
+	var hangs []time.Duration
+	for _, n := range s.Nodes {
+		if t := n.total(); t.Hung > 0 {
+			hangs = append(hangs, t.HungFor)
+		}
+	}
+	return stats.Quantile(hangs, 0)
 }
 
 func (s ruleEvidence) summarizeDelay(values map[string]any, delays []time.Duration) string {

@@ -66,6 +66,11 @@ func TestOneDelayedCallVerifiesADelay(t *testing.T) {
 func TestHangsAndFailuresAreVerifiedByTheirOutcomes(t *testing.T) {
 	checkEnforced(t, "disk.hang", nil, []row[[]nodeEvidence]{
 		{"blocked", nodesWith(tally{Calls: 1, Hung: 1}), yes("1 of 1 fsync blocked")},
+		{
+			"two of three nodes",
+			nodesWith(tally{Calls: 1, Hung: 1, HungFor: 90 * ms}, tally{Calls: 1, Hung: 1, HungFor: 70 * ms}, tally{}),
+			yes("").with(values{"on_ns": int64(70 * ms)}),
+		},
 		{"returned", nodesWith(tally{Calls: 2, Hung: 2, Returned: 1}), no("1 fsync returned")},
 	})
 	checkEnforced(t, "disk.error", fault.Dose{"errno": "EIO", "percent": 50.0}, []row[[]nodeEvidence]{

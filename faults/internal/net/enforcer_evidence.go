@@ -1,6 +1,7 @@
 package net
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -37,6 +38,10 @@ type packetEvidence struct {
 	Stray        string // describes another link that has a fault by mistake
 	Target       targetTraffic
 	TCP          tcpSummary
+
+	// These are only reported.
+	OtherLinks     switchCounts // of a partition: the sum of the links that no fault cuts
+	ChecksumErrors *int         // of a corruption: the packets that the receivers discarded; nil if unknown
 }
 
 // linkEvidence holds the readings of one link.
@@ -51,6 +56,7 @@ type linkEvidence struct {
 	WhileInPlace   switchCounts // between readings that both found the fault
 	Offered        wire.Transfer
 	PeakBitsPerSec float64
+	Delivered      wire.Transfer // what the link emulator sent between readings that found the same setting
 
 	lastCounters *switchCounts
 	tallyBytes   int64 // the bytes of all tallies, even of those that were discarded
@@ -60,6 +66,7 @@ type linkEvidence struct {
 type linkTally struct {
 	wire.Tally
 	Others wire.Impairment
+	ReadAt time.Time
 }
 
 // switchCounts are numbers of packets at the sender's port.
@@ -67,7 +74,9 @@ type switchCounts struct{ Seen, Dropped int }
 
 func (e *linkEvidence) addTally(t linkTally) {
 	if last := len(e.Tallies) - 1; last >= 0 && e.Tallies[last].Since == t.Since {
-		e.tallyBytes -= e.Tallies[last].Bytes
+		before := e.Tallies[last]
+		e.Delivered.Add(wire.Transfer{Bytes: t.Queued.Bytes - before.Queued.Bytes, Time: t.ReadAt.Sub(before.ReadAt)})
+		e.tallyBytes -= before.Bytes
 		e.Tallies = e.Tallies[:last]
 	}
 	e.tallyBytes += t.Bytes
@@ -141,7 +150,7 @@ func (s packetEvidence) checkSettings(f *fault.Findings) {
 
 func (s packetEvidence) checkDelays(f *fault.Findings, values map[string]any) string {
 	var added []time.Duration
-	sent := 0
+	sent, lost := 0, 0
 	for _, l := range s.Links {
 		for _, t := range l.Tallies {
 			held := fault.HeldDelays{
@@ -158,7 +167,11 @@ func (s packetEvidence) checkDelays(f *fault.Findings, values map[string]any) st
 			}
 			added = append(added, subtractDelay(t.Delays, delayDistribution(t.Others)(0.5))...)
 			sent += t.Sent
+			lost += t.Packets + t.Duplicated - t.Admitted
 		}
+	}
+	if lost > 0 {
+		values["lost"] = lost
 	}
 
 	requested := delayDistribution(s.Requested)
@@ -205,7 +218,11 @@ func (s packetEvidence) checkRates(f *fault.Findings, values map[string]any) str
 
 	values["bits_per_s"], values["asked_bits_per_s"] = limit, limit
 	if s.FollowsTrace {
+		values["steps"], values["steps_off"] = s.countTraceSteps()
 		return s.describeReadBack(values, "the bandwidth follows the trace")
+	}
+	if busiest := s.busiestDeliveryRate(); busiest > 0 && s.Target.Filter.Protocol != wire.UDP {
+		values["tcp_bits_per_s"] = busiest
 	}
 	if atLimit.Time < minBacklogTime {
 		return s.describeReadBack(values, "bandwidth "+fault.FormatBitRate(limit))
@@ -213,6 +230,31 @@ func (s packetEvidence) checkRates(f *fault.Findings, values map[string]any) str
 	values["bits_per_s"], values["n"] = atLimit.BitsPerSec(), s.countPackets()
 	return fmt.Sprintf("bandwidth %s (requested %s); %s of backlog on %s", fault.FormatBitRate(atLimit.BitsPerSec()),
 		fault.FormatBitRate(limit), fault.FormatDuration(atLimit.Time), s.describeLinks())
+}
+
+// countTraceSteps counts the steps of a bandwidth trace in which a link sent packets, and those with a wrong rate.
+func (s packetEvidence) countTraceSteps() (steps, wrong int) {
+	for _, l := range s.Links {
+		for _, t := range l.Tallies {
+			if t.Sent > 0 {
+				steps++
+			}
+			if t.rateDeviation() != "" {
+				wrong++
+			}
+		}
+	}
+	return steps, wrong
+}
+
+// busiestDeliveryRate returns the highest mean rate at which the link emulator sent on a link, or 0.
+func (s packetEvidence) busiestDeliveryRate() (bitsPerSec float64) {
+	for _, l := range s.Links {
+		if l.Delivered.Time >= usageInterval {
+			bitsPerSec = max(bitsPerSec, l.Delivered.BitsPerSec())
+		}
+	}
+	return bitsPerSec
 }
 
 // reaches reports whether the link's peak load was at a limit, or at the lowest step of a trace.
@@ -263,6 +305,7 @@ func (s packetEvidence) checkDrops(f *fault.Findings, values map[string]any) str
 	}
 
 	values["lost_percent"], values["n"] = 100*dropped.fraction(), dropped.N
+	values["passed"], values["passed_n"] = s.OtherLinks.Seen-s.OtherLinks.Dropped, s.OtherLinks.Seen
 	outcome := "rejected"
 	if s.Requested.IsBlackHole() {
 		outcome = "dropped"
@@ -273,6 +316,7 @@ func (s packetEvidence) checkDrops(f *fault.Findings, values map[string]any) str
 func (s packetEvidence) checkShares(f *fault.Findings, values map[string]any) string {
 	var all proportion
 	var expectedHits float64
+	var delays []time.Duration
 	for _, l := range s.Links {
 		for _, t := range l.Tallies {
 			got, want := s.Effect.countIn(t.Tally), s.Effect.enforcedRate(t.Impairment)
@@ -281,7 +325,14 @@ func (s packetEvidence) checkShares(f *fault.Findings, values map[string]any) st
 			}
 			all.add(got)
 			expectedHits += want * float64(got.N)
+			delays = append(delays, t.Delays...)
 		}
+	}
+	if len(delays) > 0 {
+		values["p50_ns"] = int64(stats.Quantile(delays, 0.5))
+	}
+	if s.ChecksumErrors != nil {
+		values["checksum_errors"] = *s.ChecksumErrors
 	}
 
 	requested := 100 * s.Effect.enforcedRate(s.Requested)
@@ -310,7 +361,11 @@ func describeShare(
 	}
 
 	values["percent"], values["expected_percent"] = 100*got.fraction(), 100*expected
-	values["sigma_percent"] = 100 * lossStdErr(requested, expected, got.N)
+	stdErr := lossStdErr(requested, expected, got.N)
+	values["sigma_percent"] = 100 * stdErr
+	if deviation := got.fraction() - expected; stdErr > 0 || deviation == 0 {
+		values["off_sigmas"] = deviation / cmp.Or(stdErr, 1)
+	}
 	return fmt.Sprintf("%.3g%% of packets %s (requested %.4g%%); %d of %d",
 		100*got.fraction(), effect, 100*effect.enforcedRate(requested), got.K, got.N)
 }

@@ -25,8 +25,8 @@ func emulate(effect packetEffect, requested, actual, others wire.Impairment, n i
 	tally := e.Tally(0, 1, 0)
 	tally.Impairment = wire.Compose(requested, others)
 	l := linkEvidence{Link: n1n2, WasRequested: true}
-	l.addTally(linkTally{tally, others})
-	l.addTally(linkTally{tally, others}) // a second reading replaces the first
+	l.addTally(linkTally{Tally: wire.Tally{Since: tally.Since}})
+	l.addTally(linkTally{tally, others, time.Time{}.Add(time.Duration(n) * gap)}) // a second reading replaces the first
 	l.setOffered(wire.Transfer{Bytes: l.tallyBytes, Time: time.Duration(n) * gap})
 	return packetEvidence{Effect: effect, Requested: requested, Links: []linkEvidence{l}, TotalLinks: 1}
 }
@@ -87,6 +87,34 @@ func TestBandwidthLimitIsReachedByTheOfferedLoad(t *testing.T) {
 		{"at the limit", every(8*ms, 0), yes("").with(map[string]any{run.LimitReachedKey: true})},
 		{"below it", every(16*ms, 0), yes("").with(half)},
 		{"behind a lower one", every(16*ms, 100e3), yes("").with(half)},
+	})
+}
+
+func TestPacketFaultsReportWhatTheEnforcerCounted(t *testing.T) {
+	type imp = wire.Impairment
+	exactly := func(effect packetEffect, requested, others imp) packetEvidence {
+		return emulate(effect, requested, requested, others, 200, 16*ms)
+	}
+	limit, everyFourth, delay := imp{RateBitsPerSec: 1e6}, imp{LossEvery: 4}, imp{Delay: 5 * ms}
+
+	trace := exactly(effectLimited, limit, imp{})
+	trace.FollowsTrace = true
+	corrupted := exactly(effectCorrupted, imp{Corrupt: 1}, imp{})
+	corrupted.ChecksumErrors = new(190)
+	partition := exactly(effectDropped, imp{Partition: true}, imp{})
+	partition.OtherLinks = switchCounts{Seen: 30, Dropped: 1}
+
+	type values = map[string]any
+	checkRows(t, judgePackets, nil, []row[packetEvidence]{
+		{"half a limit", exactly(effectLimited, limit, imp{}), yes("").with(values{"tcp_bits_per_s": 500e3})},
+		{"trace", trace, yes("").with(values{"steps": 1, "steps_off": 0})},
+		{"delay beside loss", exactly(effectDelayed, delay, everyFourth), yes("").with(values{"lost": 50})},
+		{
+			"loss beside delay", exactly(effectLost, everyFourth, delay),
+			yes("").with(values{"p50_ns": int64(5 * ms), "off_sigmas": 0.0}),
+		},
+		{"corruption", corrupted, yes("").with(values{"checksum_errors": 190})},
+		{"partition", partition, yes("").with(values{"passed": 29, "passed_n": 30})},
 	})
 }
 

@@ -56,6 +56,9 @@ type enforcerMeter struct {
 	evidence        []linkEvidence
 	wereLinksUsed   bool
 	hadForeignConns bool // at the baseline
+
+	othersAtInjection    map[fault.Link]bpf.Counters // of a sample of the links that a partition spares
+	checksumErrorsBefore *int
 }
 
 func (*enforcerMeter) ReadsEnforcer() {}
@@ -67,6 +70,10 @@ func (m *enforcerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	for _, l := range m.links {
 		m.evidence = append(m.evidence, linkEvidence{Link: l})
+	}
+
+	if m.effect == effectCorrupted {
+		m.checksumErrorsBefore = m.b.countChecksumErrors(m.allFaultLinks)
 	}
 
 	m.Fires()
@@ -85,6 +92,15 @@ func (m *enforcerMeter) Fires() {
 	for _, l := range m.allFaultLinks {
 		m.atInjection[l] = m.b.counters(l)
 		m.atInjection[reverse(l)] = m.b.counters(reverse(l))
+	}
+
+	if m.effect == effectDropped {
+		m.othersAtInjection = map[fault.Link]bpf.Counters{}
+		for _, l := range sampleLinks(m.b.allLinks()) {
+			if !slices.Contains(m.allFaultLinks, l) {
+				m.othersAtInjection[l] = m.b.counters(l)
+			}
+		}
 	}
 }
 
@@ -107,6 +123,9 @@ func (m *enforcerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		TotalLinks:   len(m.allFaultLinks),
 		Stray:        m.findStrayFault(ctx),
 		TCP:          m.tcp.summarize(),
+
+		OtherLinks:     m.countOtherLinks(),
+		ChecksumErrors: m.newChecksumErrors(),
 	}
 	if m.filter != (wire.Filter{}) {
 		s.Target = m.b.sampleTarget(m.allFaultLinks, m.filter, int64(m.matchedPackets()-m.matchedBefore))
@@ -158,7 +177,7 @@ func (m *enforcerMeter) readLinks(ctx context.Context, requested wire.Impairment
 			continue
 		}
 
-		e.addTally(linkTally{state.enforced, state.others})
+		e.addTally(linkTally{state.enforced, state.others, time.Now()})
 		e.addCounts(switchCounts{
 			Seen:    int(state.counters.Seen - m.atInjection[e.Link].Seen),
 			Dropped: int(state.counters.Dropped - m.atInjection[e.Link].Dropped),
@@ -210,6 +229,33 @@ func (m *enforcerMeter) findStrayFault(ctx context.Context) string {
 		}
 	}
 	return ""
+}
+
+// countOtherLinks adds up the packets since the injection on the links that no partition has cut.
+func (m *enforcerMeter) countOtherLinks() (sum switchCounts) {
+	isPartition := func(imp wire.Impairment) bool { return imp.Partition }
+	for l, before := range m.othersAtInjection {
+		if slices.ContainsFunc(m.b.linkFaults.Timeline(l).Since(m.firedAt), isPartition) {
+			continue
+		}
+		now := m.b.counters(l)
+		sum.Seen += int(now.Seen - before.Seen)
+		sum.Dropped += int(now.Dropped - before.Dropped)
+	}
+	return sum
+}
+
+// newChecksumErrors returns the receivers' checksum errors since the baseline, or nil if they are unknown.
+func (m *enforcerMeter) newChecksumErrors() *int {
+	if m.checksumErrorsBefore == nil {
+		return nil
+	}
+
+	now := m.b.countChecksumErrors(m.allFaultLinks)
+	if now == nil || *now < *m.checksumErrorsBefore {
+		return nil
+	}
+	return new(*now - *m.checksumErrorsBefore)
 }
 
 func (m *enforcerMeter) matchedPackets() (packets uint64) {

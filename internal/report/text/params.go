@@ -15,6 +15,9 @@ import (
 func FormatRequested(kind string, params map[string]any) string {
 	var words []string
 	for _, key := range slices.Sorted(maps.Keys(params)) {
+		if params[key] == nil { // not measured
+			continue
+		}
 		words = append(words, quantity.FormatParameterIn(key, params[key], declaredUnit(kind, key)))
 	}
 	return strings.Join(words, ", ")
