@@ -269,7 +269,8 @@ func TestLiveSpaceKeyExtendsCurrentPhaseOfRun(t *testing.T) {
 		}
 	}
 	longer := lengths["fault"] - 2*time.Second
-	if longer < time.Second || lengths["recovery"] != 2*time.Second {
+	lostToLateHeal := 2*time.Second - lengths["recovery"]
+	if longer < time.Second || lostToLateHeal < 0 || lostToLateHeal > 200*time.Millisecond {
 		t.Errorf("lengths of the phases: %v", lengths)
 	}
 	f := res.Faults[0]

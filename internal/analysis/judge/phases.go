@@ -107,8 +107,13 @@ func lastOverrunningFaultEnd(rec *record.Record) (end int64) {
 // timeLostToLateHeals returns by how much slightly late heals have shortened the recovery phase. Only a fault that
 // overran extends the load.
 func timeLostToLateHeals(rec *record.Record, recovery run.Phase) int64 {
-	due, _ := rec.LastEvent(run.PhaseStarted)
-	return max(recovery.Start-max(due.T, lastOverrunningFaultEnd(rec)), 0)
+	due := lastOverrunningFaultEnd(rec)
+	for _, e := range rec.Events {
+		if e.Type == run.PhaseStarted && e.Phase == recovery.Name {
+			due = max(due, e.T)
+		}
+	}
+	return max(min(recovery.Start, run.RecoveryStart(rec.Events, due))-due, 0)
 }
 
 // faultResults returns the outcome of each planned fault, in the plan's order.
