@@ -29,6 +29,12 @@ func (l ClientLimit) Describe() string {
 	return string(l)
 }
 
+// A FixedPoolMiss describes a latency limit that the store met, and that was missed in the queue of a fixed pool.
+type FixedPoolMiss struct {
+	Clients      int   `json:"clients"`
+	ServiceNanos int64 `json:"service_ns"` // the limit's statistic, from each request's call to its return
+}
+
 // A Capacity is the throughput at which more concurrency stops raising a store's throughput.
 type Capacity struct {
 	PerS    float64 `json:"per_s"`

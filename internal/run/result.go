@@ -335,6 +335,8 @@ type Expectation struct {
 	Since int64 `json:"since_ns,omitempty"`
 	// MayHideStorm is set if a slow caller or a busy host left `no retry storm` inconclusive.
 	MayHideStorm bool `json:"may_hide_storm,omitempty"`
+	// FixedPool is set if a latency limit failed only because requests waited for a client of a fixed pool.
+	FixedPool *FixedPoolMiss `json:"fixed_pool,omitempty"`
 }
 
 // A Check is the result of one of a workload's correctness checks, or of a check command.

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/loadmetrics"
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -158,15 +159,11 @@ func (j *judgement) findTooFewClients(p record.Expectation, v run.Verdict) findi
 // queue, through no fault of the store. That is so if the clients were busy with other shards, or if the client pool
 // was not full.
 func (j *judgement) findClientQueue(p record.Expectation, v run.Verdict) findings.Finding {
-	if p.Err != nil || v != run.Fail || !p.Metric.IsLatency() || p.Metric.Service {
+	periods, missedWhileQueued := j.periodsOfQueuedMiss(p, v)
+	if !missedWhileQueued {
 		return findings.Finding{}
 	}
-	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	periods := record.MergeSpans(own)
-	waiting := j.rec.Index().QueuedSpans()
-	if !slices.ContainsFunc(periods, func(s run.Span) bool { return record.OverlapWith(waiting, s.Start, s.End) > 0 }) {
-		return findings.Finding{}
-	}
+
 	var why string
 	switch load := j.rec.Plan.Load; {
 	case p.Metric.Shard != "" && load.MaxClients == 0:
@@ -180,11 +177,65 @@ func (j *judgement) findClientQueue(p record.Expectation, v run.Verdict) finding
 	default:
 		return findings.Finding{}
 	}
-	p.Metric.Service = true
-	if j.evaluateWith(p, func(*record.Record) {}).Verdict != run.Pass {
+
+	if _, meetsLimit := j.measureServiceTime(p); !meetsLimit {
 		return findings.Finding{}
 	}
 	return findings.Finding{Reason: run.LoadNotSent, Why: why}
+}
+
+// explainFixedPool adds the cause to a latency limit that was missed only in the queue of a fixed pool. The verdict
+// stays, because the pool is a part of the scenario.
+func (j *judgement) explainFixedPool(p record.Expectation, e *run.Expectation) {
+	periods, missedWhileQueued := j.periodsOfQueuedMiss(p, e.Verdict)
+	if !missedWhileQueued || !hasFixedPool(j.rec) || poolWasNeverFull(j.rec, periods) || !isHarderIfSlow(p.Expression) {
+		return
+	}
+
+	onlySent := j.with(func(rec *record.Record) { rec.UnsentMode = record.UnsentLeftOut })
+	serviceNanos, meetsLimit := onlySent.measureServiceTime(p)
+	if !meetsLimit {
+		return
+	}
+
+	// The service times may meet the limit only because few requests were in flight during a stall.
+	if j.evaluateWith(p, func(rec *record.Record) { rec.NoQueue = j.rec.NewNoQueueModel() }).Verdict != run.Pass {
+		return
+	}
+
+	clients := j.rec.Plan.Load.Clients
+	e.FixedPool = &run.FixedPoolMiss{Clients: clients, ServiceNanos: int64(serviceNanos)}
+	e.AddCaveat(fmt.Sprintf("the store's own time, %s, meets the limit, and the rest was spent in the queue for %s: "+
+		"remove or raise workload.load.clients", metric.FormatValue(serviceNanos, "ns"),
+		quantity.Plural(clients, "client")))
+}
+
+// periodsOfQueuedMiss returns the periods of a limit on the response time, if that limit was missed and requests waited
+// in brownout's queue in them.
+func (j *judgement) periodsOfQueuedMiss(p record.Expectation, v run.Verdict) (periods []run.Span, ok bool) {
+	if p.Err != nil || v != run.Fail || !p.Metric.IsLatency() || p.Metric.Service {
+		return nil, false
+	}
+
+	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
+	periods = record.MergeSpans(own)
+	waiting := j.rec.Index().QueuedSpans()
+	hadQueue := func(s run.Span) bool { return record.OverlapWith(waiting, s.Start, s.End) > 0 }
+	return periods, slices.ContainsFunc(periods, hadQueue)
+}
+
+// measureServiceTime evaluates a latency limit on the store's own time, from each request's call to its return.
+func (j *judgement) measureServiceTime(p record.Expectation) (nanos float64, meetsLimit bool) {
+	p.Metric.Service = true
+	if e, _ := j.evaluate(p); e.Verdict != run.Pass {
+		return 0, false
+	}
+	return p.Measure(j.metricSource(), metric.SamplePolicy{}).Value, true
+}
+
+// hasFixedPool reports whether the scenario sets the number of clients of an open loop.
+func hasFixedPool(rec *record.Record) bool {
+	return !rec.Plan.Load.Closed && rec.Plan.Load.MaxClients == 0
 }
 
 // internalWaitsText completes the phrase "requests waited for" in messages. It names what a request can wait for even
@@ -231,6 +282,9 @@ func poolCouldNotGrow(rec *record.Record) bool {
 func clientWaitAdvice(rec *record.Record, spans []run.Span) string {
 	if why := whyNoMoreClients(rec, spans); why != "" {
 		return "use a lower rate, as " + why
+	}
+	if hasFixedPool(rec) {
+		return "use more clients (workload.load.clients) or a lower rate"
 	}
 	return "use more clients or a lower rate"
 }

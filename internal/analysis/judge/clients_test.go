@@ -133,7 +133,7 @@ func TestQueueingMessageSaysWhetherRequestsWaitedForAFreeClient(t *testing.T) {
 	const (
 		rates    = "in fault, 50/s were scheduled and 20/s were sent: requests waited for "
 		fullPool = ". Latency counts from the scheduled time and stays valid; throughput and service times are those " +
-			"of a closed loop. Use more clients or a lower rate"
+			"of a closed loop. Use more clients (workload.load.clients) or a lower rate"
 	)
 	for _, tt := range []struct {
 		name               string
@@ -226,7 +226,7 @@ func sendAtHalfRateFrom10s(o *history.Op) {
 func TestTooFewClientsMakeThroughputInconclusive(t *testing.T) {
 	const (
 		busy   = "all 4 clients were busy for 99 % of the time from 10s to 20s: "
-		advice = "; use more clients or a lower rate"
+		advice = "; use more clients (workload.load.clients) or a lower rate"
 	)
 	for text, want := range map[string]string{
 		"throughput in recovery > 8/s": busy + "the number of clients limited throughput" + advice,
@@ -251,7 +251,7 @@ func TestQueueingInTheTestbedIsNotBlamedOnTheStore(t *testing.T) {
 		sparePool  = "the service times meet the limit, and requests waited for " + internalWaitsText +
 			"; expect the service time"
 		sharedPool = "the shard's service times meet the limit, and its requests waited for the 4 clients that all " +
-			"shards share; use more clients or a lower rate"
+			"shards share; use more clients (workload.load.clients) or a lower rate"
 	)
 	unchanged := func(*record.Record) {}
 	for _, tt := range []struct {

@@ -60,7 +60,7 @@ func TestCPUStarvationExplainsAMissedExpectationOnlyIfItWouldOtherwiseBeMet(t *t
 
 // The busier of the host's CPUs and the testbed's CPUs decide.
 func TestLowerRateIsAdvisedInsteadOfMoreClientsIfCPUsAreBusy(t *testing.T) {
-	const more = "use more clients or a lower rate"
+	const more = "use more clients (workload.load.clients) or a lower rate"
 	for _, tt := range []struct {
 		name          string
 		host, testbed float64 // idle fractions

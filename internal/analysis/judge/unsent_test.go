@@ -75,7 +75,7 @@ func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T
 	const (
 		noErrors = "errors in recovery = 0"
 		fastest  = "max in recovery < 2s"
-		advice   = " because all clients were busy: use more clients or a lower rate"
+		advice   = " because all clients were busy: use more clients (workload.load.clients) or a lower rate"
 		never    = "1 operations scheduled in that period were never sent" + advice
 		tooLate  = "1 operations scheduled in that period were sent too late or never" + advice
 	)

@@ -460,6 +460,7 @@ func (j *judgement) evaluateExpectations(runProblem findings.Finding) {
 		}
 		j.excuseReactionToProxyErrors(p, &e)
 		j.excuseReactionToTracedCrash(&e)
+		j.explainFixedPool(p, &e)
 		j.res.Expectations = append(j.res.Expectations, e)
 	}
 }

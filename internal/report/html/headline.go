@@ -133,6 +133,10 @@ func failedExpectationsText(missed []run.Expectation) string {
 	if e.Observed != nil {
 		msg += ". Observed " + text.FormatObservedValue(e)
 	}
+	if e.FixedPool != nil {
+		msg += fmt.Sprintf(" because of the queue of workload.load.clients (the store took %s)",
+			text.FormatDuration(e.FixedPool.ServiceNanos))
+	}
 	if more := len(missed) - 1; more > 0 {
 		msg += fmt.Sprintf("; %d more failed", more)
 	}

@@ -10,10 +10,17 @@ func floatPtr(v float64) *float64 { return &v }
 
 func TestHeadlineStatesVerdictAndReasonInOneSentence(t *testing.T) {
 	missed := run.Expectation{Text: "p99(put) during disk.delay < 3x baseline", Verdict: run.Fail, Observed: floatPtr(11.4), Limit: floatPtr(3), Unit: "x"}
+	queued := missed
+	queued.FixedPool = &run.FixedPoolMiss{Clients: 16, ServiceNanos: 406e6}
 	for _, tt := range []struct {
 		r    run.Result
 		want string
 	}{
+		{
+			run.Result{Verdict: run.Fail, Expectations: []run.Expectation{queued}},
+			"Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x because of the queue of " +
+				"workload.load.clients (the store took 406ms).",
+		},
 		{run.Result{Verdict: run.Pass}, "The run passed; its scenario has no expectations."},
 		{
 			run.Result{Verdict: run.Fail, Expectations: []run.Expectation{{Verdict: run.Pass}, missed}},

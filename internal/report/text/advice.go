@@ -3,6 +3,7 @@ package text
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"brownout/internal/run"
 )
@@ -89,6 +90,9 @@ func NextStepAdvice(r run.Result) string {
 		if verdict, _ := DescribeReplicas(r); verdict == string(run.ReplicaStuck) && r.Reason == run.NotRecovered {
 			return stuckReplicaAdvice(r)
 		}
+		if failedOnlyInFixedPool(r) {
+			return "remove workload.load.clients, so that the pool grows with the load, or raise it"
+		}
 		switch r.Reason {
 		case run.NodeEnded:
 			return fmt.Sprintf("see %s for why the process exited", failedNodeLog(r))
@@ -148,6 +152,13 @@ func NextStepAdvice(r run.Result) string {
 			"the run proves neither success nor failure; see the verdict for what to change")
 	}
 	return ""
+}
+
+// failedOnlyInFixedPool reports whether the queue of a fixed pool explains every failed expectation of a failed run.
+func failedOnlyInFixedPool(r run.Result) bool {
+	hasOtherCause := func(e run.Expectation) bool { return e.Verdict == run.Fail && e.FixedPool == nil }
+	isFirstCause := r.Reason == run.ExpectationMissed && r.WhyParts.Expectation > 0
+	return isFirstCause && !slices.ContainsFunc(r.Expectations, hasOtherCause)
 }
 
 // failedNodeLog returns the path of the first failed node's log, or a phrase that points to all node logs if that path

@@ -1,6 +1,7 @@
 package text
 
 import (
+	"strings"
 	"testing"
 
 	"brownout/internal/run"
@@ -10,6 +11,21 @@ func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 	for r := range adviceByReason {
 		if next := NextStepAdvice(run.Result{Verdict: run.Inconclusive, Reason: r}); next != adviceByReason[r] {
 			t.Errorf("%s: %s", r, next)
+		}
+	}
+}
+
+func TestAdviceNamesTheFixedPoolOnlyIfItExplainsEveryFailure(t *testing.T) {
+	queued := run.Expectation{Verdict: run.Fail, FixedPool: &run.FixedPoolMiss{Clients: 16}}
+	for other, want := range map[run.Verdict]bool{run.Pass: true, run.Fail: false} {
+		next := NextStepAdvice(run.Result{
+			Verdict:      run.Fail,
+			Reason:       run.ExpectationMissed,
+			WhyParts:     run.WhyParts{Expectation: 1},
+			Expectations: []run.Expectation{queued, {Verdict: other}},
+		})
+		if strings.Contains(next, "workload.load.clients") != want {
+			t.Errorf("beside an expectation with the verdict %s: %s", other, next)
 		}
 	}
 }

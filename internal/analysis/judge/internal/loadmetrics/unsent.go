@@ -19,9 +19,18 @@ func OpsWithDropped(rec *record.Record, from, to int64) iter.Seq[*history.Op] {
 	return record.ConcatOps(recorded, rec.Dropped.During(from, to))
 }
 
-// scheduledOps is like OpsWithDropped, but changes the unsent operations according to rec.UnsentMode.
+// scheduledOps is like OpsWithDropped, but changes the unsent operations according to rec.UnsentMode, or the
+// queued ones according to rec.NoQueue.
 func scheduledOps(rec *record.Record, from, to int64) iter.Seq[*history.Op] {
+	if rec.NoQueue != nil {
+		return editedCopies(OpsWithDropped(rec, from, to), rec.NoQueue.AssumeSentWhenDue)
+	}
+
 	switch rec.UnsentMode {
+	case record.UnsentLeftOut:
+		return func(yield func(*history.Op) bool) {
+			rec.OpsDuring(from, to)(func(o *history.Op) bool { return opstats.IsUnsent(o) || yield(o) })
+		}
 	case record.UnsentAsSlowest:
 		return editedCopies(OpsWithDropped(rec, from, to), assumeNeverAnswered)
 	case record.UnsentAsSentOnTime:

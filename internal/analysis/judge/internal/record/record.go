@@ -39,6 +39,8 @@ type Record struct {
 	Correction     *interference.Correction // removes interference from the metrics; nil for the measured values
 	MoreClients    *MoreClientsModel        // estimates the metrics with enough clients; nil for the measured values
 
+	// NoQueue, if set, makes the metrics count each operation as if it had not waited for a client.
+	NoQueue *NoQueueModel
 	// Dropped holds the operations that were due, but that the load generator dropped and the history therefore lacks.
 	// They have only estimated times and a failed outcome.
 	Dropped         *history.Table
@@ -88,6 +90,7 @@ const (
 	// UnsentAsSentOnTime counts unsent and late operations as if they had been sent when they were due; see
 	// [Deadline.OutageIfSentOnTime] and [opstats.DropModel].
 	UnsentAsSentOnTime
+	UnsentLeftOut // only the operations that were sent count
 )
 
 // WorkloadName returns the name of the plan's workload.
