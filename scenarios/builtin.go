@@ -61,7 +61,8 @@ func builtinNamesIn(selects func(dir string) bool) (names []string) {
 const Steady = "steady"
 
 // Hunted is the name of the built-in scenario that supplies the default target and load for `brownout hunt` (a
-// randomized search for bugs) and `brownout crashtest`.
+// randomized search for bugs) and `brownout crashtest`. A stored search resumes only with the same text of its
+// scenario, so this one keeps its fixed pool of clients.
 const Hunted = "hunt"
 
 // Profiled is the name of the built-in scenario that supplies the default target and load for `brownout profile`.

@@ -3,7 +3,7 @@ version: 1
 name: saturation
 network: {limit: 20Mbit/s}
 workload:
-  load: {rate: 100/s, clients: 256}
+  load: {rate: 100/s}
   mix: {put: 100%}
   value: 4KiB
   timeout: 200ms

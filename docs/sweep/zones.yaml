@@ -2,7 +2,7 @@
 version: 1
 name: zones
 workload:
-  load: {rate: 300/s, clients: 8}
+  load: {rate: 300/s, clients: 8} # fixed pool: the thresholds are those of this pool
   mix: {put: 100%}
   timeout: 2s
 timeline:

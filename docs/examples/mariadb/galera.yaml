@@ -55,7 +55,7 @@ workload:
   kind: txn
   isolation: repeatable read
   mix: {transact: 100%} # see the scenario mariadb-unsynced-read
-  load: {rate: 60/s, clients: 6}
+  load: {rate: 60/s}
 timeline:
   baseline: 3s
   faults:

@@ -28,7 +28,7 @@ target:
         mariadb --no-defaults --socket=/run/mysql.sock
         -e "CREATE USER app IDENTIFIED BY 'example-password'; GRANT ALL ON brownout.* TO app"
 # No queries: a read-only transaction can see a commit that InnoDB has not synced yet, and that the power loss undoes.
-workload: {kind: txn, isolation: serializable, mix: {transact: 100%}, load: {rate: 100/s, clients: 12}}
+workload: {kind: txn, isolation: serializable, mix: {transact: 100%}, load: {rate: 100/s}}
 timeline:
   baseline: 4s
   faults: [{at: 0s, power.loss: {on: n1, restart: 500ms}}]

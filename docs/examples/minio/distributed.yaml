@@ -23,7 +23,7 @@ target:
 workload:
   keys: {count: 20}
   mix: {get: 50%, put: 30%, cas: 20%}
-  load: {rate: 20/s, clients: 16}
+  load: {rate: 20/s}
   timeout: 10s # a write that the client abandons can lose the old object: see failed-overwrite.yaml
 timeline:
   warmup: 5s # until every node has connected to all drives

@@ -35,7 +35,7 @@ workload:
   endpoints: client # the driver finds the primary
   keys: {count: 100}
   mix: {put: 50%, get: 50%}
-  load: {rate: 50/s, clients: 4}
+  load: {rate: 50/s, clients: 4} # fixed pool: each client is a Python process that monitors all members
 timeline:
   baseline: 3s
   # The other members elect a new primary, and the old one returns as a secondary.

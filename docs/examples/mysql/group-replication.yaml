@@ -68,7 +68,7 @@ target:
     - {on: n1, command: sh /run/join.sh ON}
     - {on: n2, command: sh /run/join.sh OFF}
     - {on: n3, command: sh /run/join.sh OFF}
-workload: {kind: txn, isolation: repeatable read, load: {rate: 50/s, clients: 12}}
+workload: {kind: txn, isolation: repeatable read, load: {rate: 50/s}}
 timeline:
   baseline: 3s
   # The old primary restarts after the group has expelled it, and rejoins as a secondary.

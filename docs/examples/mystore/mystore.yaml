@@ -7,7 +7,7 @@ target:
   port: 7000
   client: python3 ./client.py
   ready: {http: ":7000/"}
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   baseline: 3s
   faults: [{at: 1s, power.loss: {on: n1, restart: 500ms}}]

@@ -24,7 +24,7 @@ target:
 workload:
   keys: {count: 1000}
   mix: {put: 70%, get: 30%}
-  load: {rate: 200/s, clients: 4}
+  load: {rate: 200/s}
 timeline:
   baseline: 2s
   faults: [{at: 0s, power.loss: {on: primary, restart: 500ms}}]

@@ -55,7 +55,7 @@ target:
   setup:
     # Commits wait until Patroni has chosen a synchronous standby.
     - {on: pg, command: "until patronictl -c /run/patroni.yaml list | grep Sync; do sleep 1; done"}
-workload: {kind: txn, isolation: repeatable read, load: {rate: 100/s, clients: 12}}
+workload: {kind: txn, isolation: repeatable read, load: {rate: 100/s}}
 timeline:
   baseline: 3s
   faults: [{at: 0s, power.loss: {on: leader, restart: 25s}}]

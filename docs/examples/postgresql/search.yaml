@@ -20,7 +20,7 @@ target:
     store.snapshot: {command: "psql -c 'select pg_switch_wal()' -c checkpoint", verify: pg_isready}
     store.compact: {command: "psql -c 'vacuum freeze brownout'", verify: pg_isready}
     store.defragment: {command: "psql -c 'vacuum full brownout'", verify: pg_isready}
-workload: {kind: txn, isolation: serializable, load: {rate: 150/s, clients: 6}}
+workload: {kind: txn, isolation: serializable, load: {rate: 150/s}}
 timeline:
   baseline: 2s
   actions:

@@ -13,7 +13,7 @@ target:
     primary:
       init: initdb -U postgres && echo 'host all,replication all all trust' >> {data}/pg/pg_hba.conf
     standby: {after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast"}
-workload: {kind: txn, isolation: repeatable read, endpoints: any, load: {rate: 200/s, clients: 12}}
+workload: {kind: txn, isolation: repeatable read, endpoints: any, load: {rate: 200/s}}
 timeline:
   baseline: 3s
   faults:

@@ -12,7 +12,7 @@ target:
   env: {PATH: /usr/lib/postgresql/15/bin, PGDATA: "{data}/pg"}
   init: initdb -U postgres && echo 'host all all all trust' >> {data}/pg/pg_hba.conf
   command: postgres -c listen_addresses=* -c recovery_init_sync_method=syncfs
-workload: {kind: txn, isolation: repeatable read, load: {rate: 300/s, clients: 12}}
+workload: {kind: txn, isolation: repeatable read, load: {rate: 300/s}}
 timeline:
   baseline: 4s
   faults: [{at: 0s, power.loss: {on: n1, restart: 500ms}}]

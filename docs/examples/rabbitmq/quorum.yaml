@@ -36,7 +36,7 @@ target:
 workload:
   kind: queue
   endpoints: any
-  load: {rate: 100/s, clients: 6}
+  load: {rate: 100/s}
   timeout: 2s
 timeline:
   baseline: 3s

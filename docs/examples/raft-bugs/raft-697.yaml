@@ -18,7 +18,7 @@ target:
   metrics: ":7000/metrics"
 network: {delay: 10ms} # slows the loop, which otherwise saturates the CPUs
 workload:
-  load: {rate: 15/s, clients: 256}
+  load: {rate: 15/s, clients: 256} # fixed pool: the burst must not wait for new clients
   timeout: 300ms
 timeline:
   warmup: 1s

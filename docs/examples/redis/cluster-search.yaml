@@ -14,7 +14,7 @@ target:
 workload:
   keys: {count: 12}
   mix: {get: 45%, put: 15%, cas: 5%, append: 20%, delete: 15%}
-  load: {rate: 200/s, clients: 12}
+  load: {rate: 200/s}
 timeline:
   baseline: 2s
   faults: [{at: 0s, power.loss: {on: all, restart: 200ms}}]

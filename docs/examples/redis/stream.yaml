@@ -11,7 +11,7 @@ target:
   guarantees: {stream: always}
 workload:
   kind: stream
-  load: {rate: 100/s, clients: 4}
+  load: {rate: 100/s}
 timeline:
   baseline: 3s
   faults: [{at: 0s, power.loss: {on: n1, restart: 500ms}}]

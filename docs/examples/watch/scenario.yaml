@@ -10,7 +10,7 @@ target:
   guarantees: {revisions: consecutive, watch: always}
 workload:
   kind: watch
-  load: {rate: 100/s, clients: 2}
+  load: {rate: 100/s}
   watchers: 1
   distance: 20
 timeline:

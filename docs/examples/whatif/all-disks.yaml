@@ -3,5 +3,5 @@
 version: 1
 name: all-disks
 target: {kind: etcd, resources: {disk: {latency: 5ms}}}
-workload: {load: {rate: 300/s, clients: 64}}
+workload: {load: {rate: 300/s}}
 timeline: {warmup: 2s, baseline: 6s}

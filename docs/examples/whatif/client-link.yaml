@@ -9,5 +9,5 @@ target:
   port: 6379
   client: redis
 network: {delays: [{between: [client, all], delay: 2ms}]}
-workload: {load: {rate: 300/s, clients: 64}}
+workload: {load: {rate: 300/s}}
 timeline: {warmup: 2s, baseline: 6s}

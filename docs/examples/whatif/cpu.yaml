@@ -3,5 +3,5 @@
 version: 1
 name: cpu
 target: {kind: kvserver, config: {codec: xml, codec_fields: 300}}
-workload: {load: {rate: 40/s, clients: 64}}
+workload: {load: {rate: 40/s}}
 timeline: {warmup: 2s, baseline: 6s}

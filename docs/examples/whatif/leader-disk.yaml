@@ -3,7 +3,7 @@
 version: 1
 name: leader-disk
 target: {kind: kvserver}
-workload: {load: {rate: 300/s, clients: 64}}
+workload: {load: {rate: 300/s}}
 timeline:
   warmup: 2s
   baseline: 1s

@@ -4,5 +4,5 @@ version: 1
 name: peer-links
 target: {kind: etcd, disk: slowfs}
 network: {delays: [{between: all, delay: 5ms}]}
-workload: {load: {rate: 300/s, clients: 64}}
+workload: {load: {rate: 300/s}}
 timeline: {warmup: 2s, baseline: 6s}

@@ -3,5 +3,5 @@
 version: 1
 name: quota
 target: {kind: kvserver, resources: {cpu: 100m}}
-workload: {load: {rate: 500/s, clients: 64}}
+workload: {load: {rate: 500/s}}
 timeline: {warmup: 2s, baseline: 6s}

@@ -8,7 +8,7 @@ target: {kind: kvserver, nodes: 3, config: {bug: ack-before-fsync, allow_bugs: t
 workload:
   keys: {count: 8}
   mix: {get: 50%, put: 25%, cas: 5%, append: 15%, delete: 5%}
-  load: {rate: 400/s, clients: 24}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 500ms

@@ -8,7 +8,7 @@ target: {kind: kvserver, nodes: 3, config: {bug: cas-ignores-expected, allow_bug
 workload:
   keys: {count: 4}
   mix: {get: 40%, put: 30%, cas: 30%}
-  load: {rate: 400/s, clients: 24}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 500ms

@@ -8,7 +8,7 @@ target: {kind: kvserver, nodes: 3, config: {bug: delete-resurrects, allow_bugs: 
 workload:
   keys: {count: 40}
   mix: {get: 50%, put: 25%, delete: 25%}
-  load: {rate: 400/s, clients: 24}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 500ms

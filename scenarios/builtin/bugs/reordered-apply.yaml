@@ -8,7 +8,7 @@ target: {kind: kvserver, nodes: 3, config: {bug: reordered-apply, allow_bugs: tr
 workload:
   keys: {count: 4}
   mix: {get: 35%, append: 65%}
-  load: {rate: 400/s, clients: 24}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 500ms

@@ -9,7 +9,7 @@ target: {kind: kvserver, nodes: 3, config: {bug: snapshot-names, allow_bugs: tru
 workload:
   keys: {count: 8}
   mix: {get: 50%, append: 50%}
-  load: {rate: 400/s, clients: 24}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 500ms

@@ -9,7 +9,7 @@ target: {kind: kvserver, nodes: 3, config: {bug: unguarded-lease, allow_bugs: tr
 workload:
   keys: {count: 8}
   mix: {get: 50%, put: 25%, cas: 5%, append: 15%, delete: 5%}
-  load: {rate: 400/s, clients: 24}
+  load: {rate: 400/s}
   endpoints: any
   timeout: 1s
 timeline:

@@ -10,7 +10,7 @@ workload:
   keys: {count: 100}
   value: 1KiB
   mix: {get: 40%, put: 60%}
-  load: {rate: 200/s, clients: 512}
+  load: {rate: 200/s}
   timeout: 5s
 timeline:
   warmup: 1s

@@ -9,7 +9,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 40%, put: 50%, cas: 5%, append: 5%}
-  load: {rate: 400/s, clients: 64}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 1s

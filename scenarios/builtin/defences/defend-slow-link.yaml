@@ -9,7 +9,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 50%, put: 50%}
-  load: {rate: 300/s, clients: 32}
+  load: {rate: 300/s}
   timeout: 1s
 timeline:
   warmup: 1s

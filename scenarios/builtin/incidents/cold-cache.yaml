@@ -10,7 +10,7 @@ target: {kind: kvserver, nodes: 1, config: {cache_miss: 5ms, cache_timeout: 200m
 workload:
   keys: {count: 500}
   mix: {get: 95%, put: 5%}
-  load: {rate: 600/s, clients: 512}
+  load: {rate: 600/s}
   timeout: 1s
 timeline:
   warmup: 1s

@@ -14,7 +14,7 @@ target:
 workload:
   keys: {count: 1000}
   mix: {get: 10%, put: 90%}
-  load: {rate: 200/s, clients: 1000}
+  load: {rate: 200/s}
   timeout: 500ms
   retries: 3
 timeline:

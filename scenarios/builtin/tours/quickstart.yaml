@@ -12,7 +12,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 50%, put: 40%, cas: 4%, append: 3%, delete: 3%}
-  load: {rate: 400/s, clients: 32}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 2s

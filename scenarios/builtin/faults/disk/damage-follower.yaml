@@ -7,7 +7,7 @@ version: 1
 name: damage-follower
 target: {kind: kvserver, nodes: 3}
 workload:
-  load: {rate: 400/s, clients: 32}
+  load: {rate: 400/s}
 timeline:
   warmup: 1s
   baseline: 3s

@@ -11,7 +11,7 @@ workload:
   keys: {count: 20}
   value: 32KiB
   mix: {get: 50%, put: 50%}
-  load: {rate: 400/s, clients: 32}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 2s

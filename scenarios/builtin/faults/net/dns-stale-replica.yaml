@@ -16,7 +16,7 @@ target:
     replica:
       after: primary
       command: redis-server --dir {data} --protected-mode no --replicaof n1 6379 --repl-timeout 2
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   warmup: 1s
   baseline: 2s

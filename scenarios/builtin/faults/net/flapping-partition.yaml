@@ -8,7 +8,7 @@ target: {kind: kvserver, nodes: 3}
 workload:
   keys: {count: 100}
   mix: {get: 50%, put: 40%, cas: 5%, append: 5%}
-  load: {rate: 400/s, clients: 16}
+  load: {rate: 400/s}
 timeline:
   warmup: 2s
   baseline: 5s

@@ -10,7 +10,7 @@ workload:
   keys: {count: 100}
   value: 4KiB
   mix: {get: 60%, put: 25%, cas: 5%, append: 5%, delete: 5%}
-  load: {rate: 300/s, clients: 32}
+  load: {rate: 300/s}
   timeout: 1s
 timeline:
   warmup: 2s

@@ -5,7 +5,7 @@
 version: 1
 name: grpc-error-put
 target: {kind: etcd, nodes: 3}
-workload: {load: {rate: 100/s, clients: 16}}
+workload: {load: {rate: 100/s}}
 timeline:
   warmup: 2s
   baseline: 4s

@@ -12,7 +12,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 20%, put: 65%, cas: 5%, append: 5%, delete: 5%}
-  load: {rate: 300/s, clients: 64}
+  load: {rate: 300/s}
   timeout: 2s
 timeline:
   warmup: 2s

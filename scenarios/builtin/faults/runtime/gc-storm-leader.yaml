@@ -10,7 +10,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 50%, put: 36%, cas: 5%, append: 5%, delete: 4%}
-  load: {rate: 100/s, clients: 32}
+  load: {rate: 100/s}
   timeout: 1s
 timeline:
   warmup: 2s

@@ -17,7 +17,7 @@ target:
 workload:
   keys: {count: 1000, preload: true}
   mix: {put: 90%, get: 10%}
-  load: {rate: 40/s, clients: 8}
+  load: {rate: 40/s}
 timeline:
   baseline: 1s
   actions:

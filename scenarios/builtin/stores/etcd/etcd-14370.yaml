@@ -12,7 +12,7 @@ target:
 workload:
   keys: {count: 1000}
   mix: {put: 95%, get: 5%}
-  load: {rate: 100/s, clients: 32}
+  load: {rate: 100/s}
 timeline:
   baseline: 1s
   faults:

@@ -12,7 +12,7 @@ target:
   config: {version: "3.5.5", role: readwrite, snapshot_count: 20, heartbeat: 50ms, election: 500ms}
 workload:
   mix: {put: 90%, get: 10%}
-  load: {rate: 100/s, clients: 8}
+  load: {rate: 100/s}
   endpoints: any
 timeline:
   baseline: 1s

@@ -11,7 +11,7 @@ target:
   config: {version: "3.5.5", heartbeat: 20ms, election: 200ms, flags: --backend-batch-interval=10s}
 workload:
   mix: {put: 80%, get: 20%}
-  load: {rate: 100/s, clients: 4}
+  load: {rate: 100/s}
 timeline:
   baseline: 1s
   actions:

@@ -9,7 +9,7 @@ target: {kind: etcd, nodes: 1, config: {version: "3.5.7", heartbeat: 50ms, elect
 workload:
   kind: watch
   mix: {put: 70%, delete: 30%}
-  load: {rate: 100/s, clients: 4}
+  load: {rate: 100/s}
   watchers: 1
   resuming_watchers: 1
   past_watchers: 1

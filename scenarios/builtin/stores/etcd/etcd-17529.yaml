@@ -12,7 +12,7 @@ workload:
   value: 20KiB
   compression: 100x
   mix: {put: 100%}
-  load: {rate: 100/s, clients: 4}
+  load: {rate: 100/s}
   watchers: 0
   resuming_watchers: 0
   past_watchers: 0

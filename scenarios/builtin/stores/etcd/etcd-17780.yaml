@@ -19,7 +19,7 @@ workload:
   progress: 0s
   keys: {count: 1}
   mix: {put: 30%, delete: 70%}
-  load: {rate: 10/s, clients: 2}
+  load: {rate: 10/s}
 timeline:
   baseline: 1s
   actions:

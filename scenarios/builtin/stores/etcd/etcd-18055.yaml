@@ -12,7 +12,7 @@ target:
   config: {version: "3.7.4", heartbeat: 50ms, election: 500ms, snapshot_count: 20, flags: --snapshot-catchup-entries=10}
 workload:
   mix: {put: 80%, get: 20%}
-  load: {rate: 100/s, clients: 8}
+  load: {rate: 100/s}
   endpoints: n1
 timeline:
   baseline: 1s

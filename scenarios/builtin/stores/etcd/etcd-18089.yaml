@@ -10,7 +10,7 @@ workload:
   kind: watch
   keys: {count: 20}
   mix: {put: 60%, delete: 40%}
-  load: {rate: 100/s, clients: 4}
+  load: {rate: 100/s}
   watchers: 1
   resuming_watchers: 0
   past_watchers: 2

@@ -10,7 +10,7 @@ workload:
   kind: watch
   keys: {count: 20}
   mix: {put: 40%, get: 40%, txn: 20%}
-  load: {rate: 100/s, clients: 6}
+  load: {rate: 100/s}
   endpoints: any
   txn_read_back: 20
   watchers: 0

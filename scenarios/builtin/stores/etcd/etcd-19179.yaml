@@ -17,7 +17,7 @@ workload:
   kind: watch
   keys: {count: 200, preload: true}
   mix: {get: 90%, put: 10%}
-  load: {rate: 100/s, clients: 4}
+  load: {rate: 100/s}
   watchers: 1
   resuming_watchers: 0
   past_watchers: 1

@@ -9,7 +9,7 @@ target: {kind: etcd, nodes: 3, config: {version: "3.5.21", snapshot_count: 20, h
 workload:
   kind: watch
   mix: {put: 70%, delete: 30%}
-  load: {rate: 60/s, clients: 8}
+  load: {rate: 60/s}
   endpoints: n1
   watchers: 1
   resuming_watchers: 0

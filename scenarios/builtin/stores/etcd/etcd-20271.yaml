@@ -9,7 +9,7 @@ name: etcd-20271
 target: {kind: etcd, nodes: 3, config: {version: "3.5.21", snapshot_count: 20, heartbeat: 50ms, election: 500ms}}
 workload:
   mix: {put: 80%, get: 20%}
-  load: {rate: 60/s, clients: 8}
+  load: {rate: 60/s}
   endpoints: n1
 timeline:
   baseline: 1s

@@ -7,7 +7,7 @@
 version: 1
 name: etcd-2877
 target: {kind: etcd, nodes: 1, config: {heartbeat: 20ms, election: 200ms}}
-workload: {keys: {preload: false}, load: {rate: 50/s, clients: 4}}
+workload: {keys: {preload: false}, load: {rate: 50/s}}
 timeline:
   baseline: 0s
   load:

@@ -11,7 +11,7 @@ target: {kind: etcd, nodes: 5}
 workload:
   keys: {count: 20}
   mix: {get: 50%, put: 50%}
-  load: {rate: 40/s, clients: 50}
+  load: {rate: 40/s}
   endpoints: any
   timeout: 1s
 timeline:

@@ -6,7 +6,7 @@
 version: 1
 name: etcd-directory-sync
 target: {kind: etcd, nodes: 1, config: {heartbeat: 20ms, election: 200ms}}
-workload: {load: {rate: 50/s, clients: 4}}
+workload: {load: {rate: 50/s}}
 timeline:
   warmup: 500ms
   baseline: 1s

@@ -12,7 +12,7 @@ target:
   nodes: 1
   config: {heartbeat: 20ms, election: 200ms}
   restart: {policy: on-failure, delay: 2s}
-workload: {keys: {preload: false}, load: {rate: 50/s, clients: 4}}
+workload: {keys: {preload: false}, load: {rate: 50/s}}
 timeline:
   baseline: 0s
   load:

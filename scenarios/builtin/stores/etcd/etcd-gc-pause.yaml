@@ -10,7 +10,7 @@ workload:
   keys: {count: 100}
   value: 8KiB
   mix: {get: 50%, put: 50%}
-  load: {rate: 200/s, clients: 64}
+  load: {rate: 200/s}
   timeout: 2s
 timeline:
   warmup: 2s

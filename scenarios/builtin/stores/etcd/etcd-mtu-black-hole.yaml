@@ -9,7 +9,7 @@ target: {kind: etcd, nodes: 3}
 workload:
   keys: {count: 20}
   value: 4KiB
-  load: {rate: 50/s, clients: 8}
+  load: {rate: 50/s}
 timeline:
   warmup: 1s
   baseline: 2s

@@ -9,7 +9,7 @@ target: {kind: etcd, nodes: 3}
 workload:
   keys: {count: 200}
   mix: {get: 50%, put: 40%, cas: 10%}
-  load: {rate: 200/s, clients: 16}
+  load: {rate: 200/s}
   endpoints: any
   timeout: 2s
 timeline:

@@ -9,7 +9,7 @@ target: {kind: etcd, nodes: 1, config: {version: "3.5.4"}}
 workload:
   keys: {count: 50000}
   mix: {put: 95%, get: 5%}
-  load: {rate: 400/s, clients: 32}
+  load: {rate: 400/s}
   timeout: 1s
 timeline:
   warmup: 500ms

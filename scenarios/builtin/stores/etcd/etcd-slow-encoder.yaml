@@ -10,7 +10,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 50%, put: 50%}
-  load: {rate: 100/s, clients: 16}
+  load: {rate: 100/s}
   timeout: 2s
 timeline:
   warmup: 2s

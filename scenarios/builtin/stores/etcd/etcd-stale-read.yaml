@@ -10,7 +10,7 @@ target: {kind: etcd, nodes: 3, config: {version: "3.6.8", heartbeat: 50ms, elect
 workload:
   keys: {count: 2}
   mix: {get: 80%, put: 20%}
-  load: {rate: 80/s, clients: 256}
+  load: {rate: 80/s, clients: 256} # fixed pool: the delay would hold up the handshakes of new clients
   endpoints: any
   timeout: 2s
 timeline:

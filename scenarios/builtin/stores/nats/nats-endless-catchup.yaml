@@ -7,7 +7,7 @@
 version: 1
 name: nats-endless-catchup
 target: {kind: nats, nodes: 3}
-workload: {keys: {count: 10}, load: {rate: 50/s, clients: 4}}
+workload: {keys: {count: 10}, load: {rate: 50/s}}
 timeline:
   warmup: 500ms
   baseline: 4s

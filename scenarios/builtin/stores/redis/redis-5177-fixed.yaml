@@ -15,7 +15,7 @@ target:
     - |
       echo y | redis-check-aof --fix {data}/appendonlydir/appendonly.aof.manifest
       exec redis-server --dir {data} --protected-mode no --save "" --appendonly yes --appendfsync always
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   baseline: 3s
   faults:

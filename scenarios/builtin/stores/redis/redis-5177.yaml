@@ -6,7 +6,7 @@
 version: 1
 name: redis-5177
 target: {kind: redis, nodes: 1, config: {appendfsync: always}}
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   baseline: 3s
   faults:

@@ -13,7 +13,7 @@ target:
 workload:
   keys: {count: 100}
   mix: {get: 50%, put: 50%}
-  load: {rate: 150/s, clients: 96}
+  load: {rate: 150/s}
   timeout: 1s
 timeline:
   warmup: 1s

@@ -8,7 +8,7 @@
 version: 1
 name: redis-directory-fsync
 target: {kind: redis, nodes: 1, config: {appendfsync: always}}
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   warmup: 500ms
   baseline: 1s

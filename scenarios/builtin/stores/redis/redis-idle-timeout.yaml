@@ -9,7 +9,7 @@ name: redis-idle-timeout
 target: {kind: redis, nodes: 1}
 workload:
   keys: {count: 100}
-  load: {rate: 100/s, clients: 300}
+  load: {rate: 100/s, clients: 300} # fixed pool: so many that each connection is idle for over 2 s
   keepalive: never
 timeline:
   warmup: 1s

@@ -11,7 +11,7 @@ workload:
   keys: {count: 4}
   value: 4KiB
   mix: {get: 50%, put: 50%}
-  load: {rate: 50/s, clients: 1}
+  load: {rate: 50/s, clients: 1} # fixed pool: the torn write must hold a single value
 timeline:
   warmup: 500ms
   baseline: 1s

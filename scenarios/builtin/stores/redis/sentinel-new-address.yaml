@@ -31,7 +31,7 @@ target:
           sentinel down-after-milliseconds main 3000
           END
           exec redis-server {data}/sentinel.conf --sentinel
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   warmup: 500ms
   baseline: 1s

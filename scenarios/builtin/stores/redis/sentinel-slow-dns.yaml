@@ -36,7 +36,7 @@ target:
           sentinel known-replica main {n2.ip} 6379
           END
           exec redis-server {data}/sentinel.conf --sentinel
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   warmup: 500ms
   baseline: 2s

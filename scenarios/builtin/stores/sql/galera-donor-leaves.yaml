@@ -46,7 +46,7 @@ target:
       after: donor
       init: mkdir {data}/db
       command: mariadbd --defaults-file=/run/my.cnf
-workload: {endpoints: n2, load: {rate: 20/s, clients: 2}}
+workload: {endpoints: n2, load: {rate: 20/s}}
 timeline:
   baseline: 1s
   faults:

@@ -47,7 +47,7 @@ target:
         - |
           [ ! -e {data}/db/ibdata1 ] || mariadbd --defaults-file=/run/my.cnf --wsrep-recover
           exec mariadbd --defaults-file=/run/my.cnf
-workload: {endpoints: joiner, load: {rate: 20/s, clients: 2}}
+workload: {endpoints: joiner, load: {rate: 20/s}}
 timeline:
   baseline: 1s
   faults:

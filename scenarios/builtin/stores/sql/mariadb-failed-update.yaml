@@ -19,7 +19,11 @@ target:
   command: >-
     mariadbd --no-defaults --datadir={data} --socket=/run/mysql.sock --skip-name-resolve --skip-grant-tables
     --innodb-log-file-size=8M --innodb-use-native-aio=0 --innodb-flush-method=fsync
-workload: {mix: {get: 100%}, value: 1KiB, keys: {count: 100, dist: sequential, preload: true}, load: {rate: 200/s, clients: 1}}
+workload:
+  mix: {get: 100%}
+  value: 1KiB
+  keys: {count: 100, dist: sequential, preload: true}
+  load: {rate: 200/s, clients: 1} # fixed pool: the rows must shrink and grow in the order of their keys
 timeline:
   baseline: 1s
   load:

@@ -22,7 +22,7 @@ workload:
   kind: txn
   isolation: serializable
   mix: {transact: 20%, query: 80%}
-  load: {rate: 100/s, clients: 24}
+  load: {rate: 100/s}
 timeline:
   baseline: 2s
   faults:

@@ -15,7 +15,7 @@ target:
   env: {PATH: /usr/lib/postgresql/15/bin, PGDATA: "{data}/pg", PGUSER: postgres}
   init: initdb -U postgres --no-sync && echo 'host all all all trust' >> {data}/pg/pg_hba.conf
   command: postgres -c listen_addresses=* -c recovery_init_sync_method=syncfs
-workload: {load: {rate: 100/s, clients: 4}}
+workload: {load: {rate: 100/s}}
 timeline:
   baseline: 1s
   faults:

@@ -6,7 +6,7 @@
 version: 1
 name: zookeeper-first-snapshot
 target: {kind: zookeeper, nodes: 1}
-workload: {load: {rate: 20/s, clients: 2}}
+workload: {load: {rate: 20/s}}
 timeline:
   warmup: 1s
   baseline: 2s

@@ -11,7 +11,7 @@ workload:
   keys: {count: 1000}
   value: 256B
   mix: {get: 60%, put: 40%}
-  load: {rate: 300/s, clients: 30}
+  load: {rate: 300/s}
   endpoints: any
   timeout: 2s
 timeline:
