@@ -10,7 +10,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 40%, put: 50%, cas: 5%, append: 5%}
-  load: {rate: 400/s}
+  load: {rate: 400/s, clients: 64} # fixed pool: more readers would overload the lock during the restart
   timeout: 1s
 timeline:
   warmup: 1s
