@@ -14,8 +14,6 @@ jobs:
       - uses: OWNER/brownout@main # without inputs, it only installs brownout
       - run: sudo -E "$(command -v brownout)" sweep sweep.yaml --out results/${{ matrix.shard }}
       - if: always()
-        run: sudo chown -R "$USER" results
-      - if: always()
         uses: actions/upload-artifact@v7
         with: {name: "shard-${{ matrix.shard }}", path: results}
   merge:

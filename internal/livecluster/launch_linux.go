@@ -124,7 +124,7 @@ func (o StartOptions) awaitStart(report io.Reader) (reply, error) {
 // serverCommand prepares the server process of a long-running cluster. The process reads its plan from stdin, because
 // plan.json lacks the secrets, and reports its startup on the returned pipe.
 func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
-	if err := testbed.MakeRunDir(o.Dir, o.Plan.Target); err != nil {
+	if err := testbed.MakeRunDir(o.Dir, o.Plan); err != nil {
 		return nil, nil, err
 	}
 	if err := testbed.WriteFile(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
@@ -176,7 +176,7 @@ func ServeMain(args []string, parser EntryParser) int {
 // serve reads a plan from stdin and runs its cluster until the cluster is stopped. It reports the startup on ready.
 func serve(ctx context.Context, o StartOptions, ready *os.File) (err error) {
 	dir := o.Dir
-	if err := owner.RegisterOutputDir(dir); err != nil {
+	if err := owner.RegisterOutputDir(dir, owner.Private); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, owner.ChownOutputDir(dir)) }()

@@ -60,7 +60,7 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 	t := &trySession{StartOptions: o, startedAt: time.Now(), show: show, repeatCounts: map[[2]string]int{}}
 	cfg, err := testbed.ClusterConfig(o.Plan)
 	if err = cmp.Or(err, testbed.CheckCommandsExist(o.Plan)); err == nil {
-		err = testbed.MakeRunDir(o.Dir, o.Plan.Target)
+		err = testbed.MakeRunDir(o.Dir, o.Plan)
 	}
 	if err != nil {
 		return TryResult{Steps: []Step{}, Error: err.Error()}, err

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"brownout/cluster"
 	"brownout/internal/escape"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
@@ -17,8 +18,8 @@ import (
 // abortedSubcommand is the subcommand with which [Abort] re-executes this program. Its arguments are run directories.
 const abortedSubcommand = "_aborted"
 
-// Abort ends this process immediately. Under sudo, it re-executes the program to kill the nodes and to give their files
-// to the invoking user.
+// Abort ends this process immediately. As root, it re-executes the program to kill the nodes and to give their files to
+// their recipient.
 func Abort() {
 	if dirs := owner.PendingOutputDirs(); dirs != nil {
 		// If the exec fails, just exit.
@@ -27,11 +28,12 @@ func Abort() {
 	os.Exit(ExitInterrupted)
 }
 
-// abortedMain cleans up the runs in dirs after an abort, and gives their files to the user who invoked sudo.
+// abortedMain cleans up the runs in dirs after an abort, and gives their files to their recipient.
 func abortedMain(dirs []string) int {
 	for _, dir := range dirs {
-		err := owner.RegisterOutputDir(dir)
+		err := owner.RegisterOutputDir(dir, owner.Private)
 		if _, err := fs.Stat(run.FS(dir), run.NodesDir); err != nil {
+			owner.ForgetOutputDir(dir)
 			continue // no node has started, or the path is not a run directory any more
 		}
 		if err == nil {
@@ -45,4 +47,14 @@ func abortedMain(dirs []string) int {
 		}
 	}
 	return ExitInterrupted
+}
+
+// reaperMain runs the reaper. If the supervisor was killed, it then gives the files of its runs to their recipient.
+func reaperMain(args []string) int {
+	supervisor := os.Getppid()
+	code := cluster.ReaperMain(args)
+	if code == 0 {
+		_, _ = owner.ChownAbandonedDirs(supervisor) // the reaper has no output
+	}
+	return code
 }

@@ -93,7 +93,7 @@ func crashedMain(args []string) int {
 			continue
 		}
 		a := &activeRun{Options: Options{Dir: r[0], ID: r[1], StoreDir: r[2], Warn: warn}}
-		warn(owner.RegisterOutputDir(a.Dir))
+		warn(owner.RegisterOutputDir(a.Dir, owner.Private))
 		warn(undo.UnwindFile(filepath.Join(a.Dir, run.CleanupFile), undo.Revert))
 		warn(a.recordCrash(stack))
 		warn(owner.ChownOutputDir(a.Dir))

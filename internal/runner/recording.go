@@ -16,6 +16,7 @@ import (
 // The copy gets the id o.ID, and its manifest marks it as a recording. It needs no privileges, and o needs no plan.
 func JudgeRecording(ctx context.Context, files fs.FS, o Options) (run.Result, error) {
 	if err := copyRecording(files, o); err != nil {
+		owner.ForgetOutputDir(o.Dir)
 		return run.Result{}, fmt.Errorf("copy the recording to %s: %w; choose another directory with --out", o.Dir, err)
 	}
 
@@ -30,6 +31,9 @@ func copyRecording(files fs.FS, o Options) error {
 		return errors.New("it is not empty")
 	}
 	if err := owner.MkdirAll(o.Dir, 0o755); err != nil {
+		return err
+	}
+	if err := owner.RegisterOutputDir(o.Dir, owner.Private); err != nil {
 		return err
 	}
 	if err := os.CopyFS(o.Dir, files); err != nil {

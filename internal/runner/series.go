@@ -143,7 +143,7 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 		return err
 	}
 	// owner.RegisterOutputDir registers the directory, so that [Abort] can clean it up.
-	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.RegisterOutputDir(saved.dir)); err != nil {
+	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.RegisterOutputDir(saved.dir, owner.Private)); err != nil {
 		return err
 	}
 	o.Dir = saved.dir
@@ -179,6 +179,7 @@ func (s *Series) Close() error {
 		saved := entry.(*savedDisks)
 		saved.cancel()
 		<-saved.done
+		owner.ForgetOutputDir(saved.dir)
 	}
 	s.disks.Clear()
 	return os.RemoveAll(filepath.Join(s.Dir, savedDisksDir))

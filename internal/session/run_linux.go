@@ -253,7 +253,7 @@ func (s *session) createRunDir() error {
 		return err
 	}
 	s.Dir = abs
-	if err := testbed.MakeRunDir(s.Dir, s.Plan.Target); err != nil {
+	if err := testbed.MakeRunDir(s.Dir, s.Plan); err != nil {
 		return err
 	}
 	s.manifest = newManifest(s.Plan, s.ID, s.Dir, s.Exe, s.Argv)

@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
@@ -15,8 +17,8 @@ import (
 )
 
 // MakeRunDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once
-// the run's nodes have stopped, call [owner.ChownOutputDir] to give the files to the user who ran sudo.
-func MakeRunDir(dir string, t plan.Target) (err error) {
+// the run's nodes have stopped, call [owner.ChownOutputDir] to give the files to their recipient.
+func MakeRunDir(dir string, p *plan.Plan) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -33,13 +35,31 @@ func MakeRunDir(dir string, t plan.Target) (err error) {
 	case len(entries) > 0:
 		return &DirError{dir, errors.New("the directory is not empty, and runs never overwrite data; choose another")}
 	}
-	if err := checkWritable(dir, t); err != nil {
+	if err := checkWritable(dir, p.Target); err != nil {
 		return &DirError{dir, err}
 	}
-	if err := owner.RegisterOutputDir(dir); err != nil {
+	if err := owner.RegisterOutputDir(dir, privacyOf(p)); err != nil {
 		return &DirError{dir, err}
 	}
 	return nil
+}
+
+// privacyOf returns whether the nodes' data may become readable to every user. A store's files are not masked, so that
+// is safe only if the plan has no secret, and if no program of the user can write one there.
+func privacyOf(p *plan.Plan) owner.Privacy {
+	t := p.Target
+	hasProgram := func(g plan.Group) bool { return g.Program != nil }
+	hasUsersNodes := t.Program != nil || slices.ContainsFunc(t.Groups, hasProgram)
+	hasUsersCommands := p.Load.Tool != nil || len(t.Setup)+len(p.Checks)+len(p.ActionCommands) > 0
+	hasCredentials := t.Auth != nil || t.TLS != nil
+	if hasUsersNodes || hasUsersCommands || hasCredentials {
+		return owner.Private
+	}
+
+	if bytes.Contains(secret.MaskJSON(plan.Encode(p)), []byte(secret.Placeholder)) {
+		return owner.Private
+	}
+	return owner.Public
 }
 
 // minRunFilesBytes is the minimum free space for the files in which a run records its events and history.

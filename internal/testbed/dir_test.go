@@ -3,7 +3,9 @@ package testbed
 import (
 	"testing"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/internal/run/owner"
 )
 
 // The required free space must include one log segment for each shard of each node.
@@ -21,6 +23,30 @@ func TestRequiredDiskSpaceGrowsWithClusterSize(t *testing.T) {
 	} {
 		if got := minFreeBytesFor(plan.Target{Nodes: tt.nodes, Config: tt.config}) >> 20; got != tt.mib {
 			t.Errorf("%d nodes, %v: %d MiB, want %d", tt.nodes, tt.config, got, tt.mib)
+		}
+	}
+}
+
+func TestDataIsPublicOnlyIfItCannotHoldASecret(t *testing.T) {
+	var secrets secret.Set
+	secrets.Add("LICENSE", "a-licence-of-the-user")
+	secrets.Register()
+
+	if got := privacyOf(&plan.Plan{Target: plan.Target{Config: map[string]string{"log": "wal"}}}); got != owner.Public {
+		t.Error("a built-in store without secrets is private")
+	}
+	for name, p := range map[string]plan.Plan{
+		"secret":  {Target: plan.Target{Config: map[string]string{"conf": "a-licence-of-the-user"}}},
+		"login":   {Target: plan.Target{Auth: &plan.Auth{}}},
+		"TLS":     {Target: plan.Target{TLS: &plan.TLS{}}},
+		"program": {Target: plan.Target{Program: &plan.Program{}}},
+		"group":   {Target: plan.Target{Groups: []plan.Group{{Program: &plan.Program{}}}}},
+		"setup":   {Target: plan.Target{Setup: []plan.Step{{}}}},
+		"tool":    {Load: plan.Load{Tool: &plan.Tool{}}},
+		"check":   {Checks: []plan.Check{{}}},
+	} {
+		if privacyOf(&p) != owner.Private {
+			t.Errorf("%s: the data is public", name)
 		}
 	}
 }

@@ -63,15 +63,15 @@ func (a artifactTree) dirFor(t testing.TB) string {
 	return dir
 }
 
-// chownNewDirs gives dir and its parents to the user who ran sudo, as far as the tests created them.
+// chownNewDirs gives dir and its parents to their recipient, as far as the tests created them.
 func (a artifactTree) chownNewDirs(dir string) {
-	for strings.HasPrefix(dir, a.root+string(filepath.Separator)) && !a.existed[dir] {
+	if strings.HasPrefix(dir, a.root+string(filepath.Separator)) && !a.existed[dir] {
+		a.chownNewDirs(filepath.Dir(dir)) // parents first, since each passes its owner on
 		chownDir(dir)
-		dir = filepath.Dir(dir)
 	}
 }
 
-// chownDir gives a directory to the user who ran sudo. It does not follow a symbolic link.
+// chownDir gives a directory to its recipient. It does not follow a symbolic link.
 func chownDir(path string) {
 	dir, err := os.Open(path)
 	if err != nil {
@@ -82,6 +82,6 @@ func chownDir(path string) {
 	opened, openedErr := dir.Stat()
 	named, namedErr := os.Lstat(path)
 	if errors.Join(openedErr, namedErr) == nil && os.SameFile(opened, named) {
-		owner.ChownToSudoUser(dir)
+		owner.ChownNewFile(dir)
 	}
 }

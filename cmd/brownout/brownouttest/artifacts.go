@@ -30,7 +30,7 @@ func newRunDir(t testing.TB) string {
 	if err != nil {
 		t.Fatalf("create the run's directory: %v", err)
 	}
-	chownToSudoUser(dir)
+	chownToRecipient(dir)
 
 	t.Cleanup(func() {
 		t.Helper()
@@ -53,7 +53,7 @@ func artifactDir(t testing.TB) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return dir, mkdirAllForSudoUser(dir)
+		return dir, mkdirAllForRecipient(dir)
 	}
 
 	go126, ok := t.(interface{ ArtifactDir() string })
@@ -64,32 +64,39 @@ func artifactDir(t testing.TB) (string, error) {
 	// Package testing has created _artifacts and the directories below it.
 	dir := go126.ArtifactDir()
 	top := strings.LastIndex(dir, "/_artifacts/")
-	for created := dir; top > 0 && len(created) > top; created = filepath.Dir(created) {
-		chownToSudoUser(created)
+	for end := top + 1; top > 0 && end <= len(dir); end++ { // parents first, since each passes its owner on
+		if end == len(dir) || dir[end] == '/' {
+			chownToRecipient(dir[:end])
+		}
 	}
 	return dir, nil
 }
 
-// mkdirAllForSudoUser is like [os.MkdirAll] for an absolute path, and hands over each directory that it creates.
-func mkdirAllForSudoUser(dir string) error {
+// mkdirAllForRecipient is like [os.MkdirAll] for an absolute path, and hands over each directory that it creates.
+func mkdirAllForRecipient(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := mkdirAllForSudoUser(filepath.Dir(dir)); err != nil {
+	if err := mkdirAllForRecipient(filepath.Dir(dir)); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil { // a parallel test may have created it
 		return err
 	}
-	chownToSudoUser(dir)
+	chownToRecipient(dir)
 	return nil
 }
 
-func chownToSudoUser(path string) {
+// chownToRecipient gives a new directory to the user who ran sudo or, without sudo, to the owner of its parent.
+func chownToRecipient(path string) {
 	uid, uidErr := strconv.Atoi(os.Getenv("SUDO_UID"))
 	gid, gidErr := strconv.Atoi(os.Getenv("SUDO_GID"))
-	if uidErr == nil && gidErr == nil {
-		_ = os.Lchown(path, uid, gid) // some file systems have no owners
+	hasRecipient := uidErr == nil && gidErr == nil
+	if !hasRecipient {
+		uid, gid, hasRecipient = ownerOfUnsharedDir(filepath.Dir(path))
+	}
+	if hasRecipient {
+		_ = os.Lchown(path, uid, gid) // only root may, and some file systems have no owners
 	}
 }
 

@@ -66,7 +66,7 @@ func Write(dir, path string) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // After a successful rename, this fails harmlessly.
-	owner.ChownToSudoUser(f)
+	owner.ChownNewFile(f)
 	_, err = f.Write(b)
 	if chmodErr := f.Chmod(0o644); err == nil {
 		err = chmodErr

@@ -12,4 +12,7 @@ func inodeOf(info fs.FileInfo) inode {
 	return inode{device: uint64(st.Dev), number: st.Ino, links: uint64(st.Nlink)}
 }
 
-func uidOf(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
+func ownerOf(info fs.FileInfo) user {
+	st := info.Sys().(*syscall.Stat_t)
+	return user{int(st.Uid), int(st.Gid)}
+}

@@ -11,15 +11,30 @@ import (
 	"syscall"
 )
 
-// registeredOutputDirs maps the absolute path of each directory passed to [RegisterOutputDir] to its open *os.Root.
-// [ChownOutputDir] works on the open directory, even if the path has since been made to refer to another directory. The
-// code that removes an entry must close the entry's root.
+// A Privacy says whether the files of a directory may become readable to every user.
+type Privacy int
+
+const (
+	Private Privacy = iota // the files may hold secrets, so no user but their recipient gains access
+	Public                 // if root remains their owner, every user may read the files
+)
+
+// An outputDir is a directory that was passed to [RegisterOutputDir].
+type outputDir struct {
+	root      *os.Root // stays the same directory, even if its path is made to refer to another one
+	recipient user
+	privacy   Privacy
+	claim     *os.File // tells [ChownAbandonedDirs] about the directory; may be nil
+}
+
+// registeredOutputDirs maps the absolute path of each registered directory to its *outputDir. The code that removes an
+// entry must close it.
 var registeredOutputDirs sync.Map
 
-// RegisterOutputDir declares that everything in dir is this command's output, so that [ChownOutputDir] later transfers
-// its ownership to the user who ran sudo.
-func RegisterOutputDir(dir string) error {
-	if _, ok := lookupSudoUser(); !ok {
+// RegisterOutputDir declares that everything in dir is this command's output, so that [ChownOutputDir] later gives it
+// to its recipient.
+func RegisterOutputDir(dir string, privacy Privacy) error {
+	if os.Geteuid() != 0 {
 		return nil
 	}
 	path, err := filepath.Abs(dir)
@@ -30,10 +45,28 @@ func RegisterOutputDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	if earlier, ok := registeredOutputDirs.Swap(path, root); ok {
-		return earlier.(*os.Root).Close()
-	}
+
+	ForgetOutputDir(path)
+	d := &outputDir{root: root, recipient: recipientIn(dir), privacy: privacy}
+	d.claim = writeClaim(path, d)
+	registeredOutputDirs.Store(path, d)
 	return nil
+}
+
+func (d *outputDir) close() {
+	if d.claim != nil {
+		_ = os.Remove(d.claim.Name()) // another process of the command may have removed it
+		d.claim.Close()
+	}
+	d.root.Close()
+}
+
+// ForgetOutputDir reverts [RegisterOutputDir], for a directory whose contents stay as they are or are removed.
+func ForgetOutputDir(dir string) {
+	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in RegisterOutputDir
+	if d, ok := registeredOutputDirs.LoadAndDelete(path); ok {
+		d.(*outputDir).close()
+	}
 }
 
 // PendingOutputDirs returns the directories that were passed to [RegisterOutputDir] and not yet to [ChownOutputDir].
@@ -44,26 +77,35 @@ func PendingOutputDirs() (dirs []string) {
 	return dirs
 }
 
-// ChownOutputDir makes the user who ran sudo the owner of the contents of dir, if dir was passed to
-// [RegisterOutputDir]. Call it after the nodes have stopped. It clears setuid and setgid bits, and lets the user read
-// and delete everything. It follows no symbolic link, and skips devices, other file systems, and files that also have a
+// ChownOutputDir gives the contents of dir to their recipient, if dir was passed to [RegisterOutputDir]. Call it after
+// the nodes have stopped. It clears setuid and setgid bits, lets the recipient read and delete everything, and trims
+// preallocated logs. It follows no symbolic link, and skips devices, other file systems, and files that also have a
 // hard link outside dir.
 func ChownOutputDir(dir string) error {
 	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in RegisterOutputDir
-	openRoot, ok := registeredOutputDirs.LoadAndDelete(path)
+	registered, ok := registeredOutputDirs.LoadAndDelete(path)
 	if !ok {
 		return nil
 	}
-	root := openRoot.(*os.Root)
-	defer root.Close()
-	u, _ := lookupSudoUser()
-	top, err := root.Stat(".")
+
+	d := registered.(*outputDir)
+	defer d.close()
+	return d.chown()
+}
+
+func (d *outputDir) chown() error {
+	top, err := d.root.Stat(".")
 	if err == nil {
-		w := chownWalker{user: u, device: inodeOf(top).device, linksSeen: map[inode]uint64{}}
-		err = w.chownContents(root)
+		w := chownWalker{
+			user:      d.recipient,
+			isPublic:  d.privacy == Public && d.recipient.isRoot(),
+			device:    inodeOf(top).device,
+			linksSeen: map[inode]uint64{},
+		}
+		err = w.chownContents(d.root)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("give %s to user %d: %w; use sudo to read or delete it", dir, u.uid, err)
+		return fmt.Errorf("give %s to user %d: %w; use sudo to read or delete it", d.root.Name(), d.recipient.uid, err)
 	}
 	return nil
 }
@@ -74,6 +116,7 @@ type inode struct{ device, number, links uint64 }
 // A chownWalker changes the owner of the files in one directory tree.
 type chownWalker struct {
 	user
+	isPublic  bool // whether every user may read the files
 	device    uint64
 	linksSeen map[inode]uint64 // number of links seen so far, for each file with several hard links
 }
@@ -119,6 +162,7 @@ func (w *chownWalker) chownEntry(dir *os.Root, name string) error {
 	}
 	switch {
 	case st.Mode().IsRegular():
+		trimPreallocatedLog(dir, name, st)
 		return w.chmodAndChown(dir, name, st, 0o400)
 	case st.Mode()&fs.ModeDevice != 0: // owning a device file would give the user access to the device
 		return nil
@@ -127,19 +171,38 @@ func (w *chownWalker) chownEntry(dir *os.Root, name string) error {
 }
 
 // chmodAndChown changes the owner of the file that st describes, clears its setuid and setgid bits, and adds the
-// permission bits in access. It fails if name has been replaced by another file since st was read.
+// owner's permission bits in access.
 func (w *chownWalker) chmodAndChown(dir *os.Root, name string, st fs.FileInfo, access fs.FileMode) error {
-	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	mode := st.Mode()&(fs.ModePerm|fs.ModeSticky) | access
+	if w.isPublic {
+		read := access &^ 0o200
+		mode = mode&^0o022 | read>>3 | read>>6
+	}
+	if st.Mode()&^fs.ModeType == mode && ownerOf(st).uid == w.uid {
+		return nil
+	}
+
+	f, err := openSameFile(dir, name, st, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	opened, err := f.Stat()
-	if err != nil || !os.SameFile(opened, st) {
-		return cmp.Or(err, fmt.Errorf("%s was replaced meanwhile", f.Name()))
-	}
-	if err := f.Chmod(st.Mode()&(fs.ModePerm|fs.ModeSticky) | access); err != nil {
+	if err := f.Chmod(mode); err != nil {
 		return err
 	}
 	return f.Chown(w.uid, w.gid)
+}
+
+// openSameFile opens the file that st describes. It fails if name has been replaced by another file since st was read.
+func openSameFile(dir *os.Root, name string, st fs.FileInfo, flag int) (*os.File, error) {
+	f, err := dir.OpenFile(name, flag|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := f.Stat()
+	if err != nil || !os.SameFile(opened, st) {
+		f.Close()
+		return nil, cmp.Or(err, fmt.Errorf("%s was replaced meanwhile", f.Name()))
+	}
+	return f, nil
 }

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -216,6 +217,32 @@ func TestWALRecoversFromKillDuringSegmentRotation(t *testing.T) {
 		var l raft.Log
 		if err := store.GetLog(i, &l); err != nil || (l.Term == 2) != (i > last) {
 			t.Errorf("entry %d: term %d, %v", i, l.Term, err)
+		}
+	}
+}
+
+// brownout cuts the preallocated zeros off the segments that it keeps.
+func TestWALOpensAndGrowsWithoutItsPreallocatedEnd(t *testing.T) {
+	dir, disk := t.TempDir(), &faultyDisk{}
+	disk.heal()
+
+	for last := uint64(500); last <= 1500; last += 500 {
+		store := openOnFaultyDisk(t, dir, disk)
+		for i := uint64(1); i <= last-500; i++ {
+			var got raft.Log
+			if err := store.GetLog(i, &got); err != nil || !bytes.Equal(got.Data, makeLogs(i, i, 1)[0].Data) {
+				t.Fatalf("entry %d: %q, %v", i, got.Data, err)
+			}
+		}
+		if err := errors.Join(store.StoreLogs(makeLogs(last-499, last, 1)), store.Close()); err != nil {
+			t.Fatal(err)
+		}
+
+		segments, _ := filepath.Glob(filepath.Join(dir, "*.wal"))
+		content, err := os.ReadFile(segments[0])
+		used := len(bytes.TrimRight(content, "\x00"))
+		if err := errors.Join(err, os.Truncate(segments[0], int64(used)+4096)); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

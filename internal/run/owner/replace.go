@@ -1,0 +1,83 @@
+package owner
+
+import (
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// IsStream reports whether path names something that cannot be replaced, such as a pipe or /dev/stdout.
+func IsStream(path string) bool {
+	for _, prefix := range []string{"/dev/std", "/dev/fd/", "/proc/"} {
+		if strings.HasPrefix(path, prefix) { // the descriptor may refer to a regular file, which others also write
+			return true
+		}
+	}
+	st, err := os.Stat(path)
+	return err == nil && !st.Mode().IsRegular()
+}
+
+// ReplaceFile sets the content of a file that the user has named, atomically where that is possible. An existing file
+// keeps its owner and mode, and a symbolic link its target.
+func ReplaceFile(path string, content []byte) error {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) && renameInto(path, content, nil) == nil {
+		return nil
+	}
+
+	// Opening the file first applies its permissions, and the kernel's protection of sticky directories.
+	f, err := OpenFile(path, os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	if !IsStream(path) {
+		if replaceOpenFile(f, content) == nil {
+			return nil
+		}
+		// The file is a mount point, or its directory is not writable.
+		if err := f.Truncate(0); err != nil {
+			return err
+		}
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Close())
+}
+
+// replaceOpenFile atomically replaces the regular file f.
+func replaceOpenFile(f *os.File, content []byte) error {
+	opened, openedErr := f.Stat()
+	target, linkErr := filepath.EvalSymlinks(f.Name())
+	named, namedErr := os.Lstat(target)
+	if err := errors.Join(openedErr, linkErr, namedErr); err != nil {
+		return err
+	}
+	if !os.SameFile(opened, named) {
+		return fs.ErrNotExist
+	}
+	return renameInto(target, content, opened)
+}
+
+// renameInto writes a temporary file and renames it to path. old describes the file at path, or is nil.
+func renameInto(path string, content []byte, old fs.FileInfo) error {
+	name := filepath.Join(filepath.Dir(path), ".tmp-"+rand.Text())
+	tmp, err := OpenFile(name, os.O_WRONLY|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(name) // fails after the rename
+
+	if old != nil {
+		u := ownerOf(old)
+		err = errors.Join(tmp.Chmod(old.Mode().Perm()), tmp.Chown(u.uid, u.gid))
+	}
+	_, writeErr := tmp.Write(content)
+	if err := errors.Join(err, writeErr, tmp.Close()); err != nil {
+		return err
+	}
+	return os.Rename(name, path)
+}
