@@ -158,6 +158,20 @@ func (e *Experiment) End() {
 	e.setVerdict()
 }
 
+// Unfinished returns the experiment as it is stored while more pairs are to come. Its verdict is never a pass.
+func (e *Experiment) Unfinished() *Experiment {
+	interim := *e
+	interim.Results = slices.Clone(e.Results)
+	interim.End()
+
+	if interim.Verdict == run.Pass || interim.Verdict == run.Inconclusive {
+		interim.Verdict = run.Inconclusive
+		interim.ExitCode = run.Inconclusive.ExitCode()
+		interim.Why = fmt.Sprintf("unfinished: the comparison still runs, or was killed after pair %d", len(e.Pairs))
+	}
+	return &interim
+}
+
 func isInconclusive(a MetricResult) bool { return a.Finding == Inconclusive }
 
 // updateResults compares each primary metric that is still undecided. risk is the allowed probability of a wrong

@@ -156,3 +156,15 @@ func TestComparisonFailsIfOnlyTheSecondTargetCrashed(t *testing.T) {
 		}
 	}
 }
+
+func TestUnfinishedComparisonNeverPasses(t *testing.T) {
+	e := compareStores(t, healthyStore, healthyStore, "p50(put) < +50%")
+	if got := e.Unfinished(); got.Verdict != run.Inconclusive || got.ExitCode != 4 || e.Verdict != run.Pass {
+		t.Errorf("unfinished: %s, exit %d; finished: %s", got.Verdict, got.ExitCode, e.Verdict)
+	}
+
+	e.Pairs[0].B.Verdict = run.Violation
+	if got := e.Unfinished(); got.Verdict != run.Violation {
+		t.Errorf("a violation in a finished pair gives %s", got.Verdict)
+	}
+}

@@ -193,3 +193,35 @@ func TestResumeRemovesUnfinishedRunsOfKilledSearch(t *testing.T) {
 		}
 	})
 }
+
+// A reportSpy reads the stored report between two runs of a hunt.
+type reportSpy struct {
+	*Hunter
+	t *testing.T
+}
+
+func (s reportSpy) Next(running int) *search.Job {
+	if stored, _, err := Read(s.Dir); err == nil && stored.Verdict() == run.Pass {
+		s.t.Errorf("a kill after run %d would leave a pass", stored.Runs)
+	}
+	return s.Hunter.Next(running)
+}
+
+func TestStoredReportDoesNotPassBetweenRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHunter(fakeTestbed(func(search.Round) (run.Result, []run.Event, error) {
+			return cleanResult, nil, nil
+		}), t.TempDir())
+		if r, err := h.Run(t.Context()); err != nil || r.Verdict() != run.Pass {
+			t.Fatalf("%s, %v", r.Verdict(), err)
+		}
+
+		h.Report.Running = true // as a resumed search stores it before its first run
+		h.Store()
+		h.Report.Running = false
+		h.Start(0)
+		if err := h.RunSearch(t.Context(), reportSpy{h, t}, &h.Report.Findings, 1); err != nil {
+			t.Fatal(err)
+		}
+	})
+}

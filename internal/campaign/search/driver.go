@@ -83,6 +83,9 @@ type endedJob struct {
 // it adds a run only while the host has spare capacity. Failures are reproduced when no run is active.
 func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int) error {
 	l.search = s
+	all.Running = true
+	defer func() { all.Running = false }()
+
 	l.setActivity("checking the runs of an earlier invocation")
 	defer l.startShowingActivity()()
 	if err := l.judgeUnfinishedRuns(ctx, all); err != nil {

@@ -26,7 +26,12 @@ type Findings struct {
 	ReproductionTime int64 `json:"reproduce_ns,omitempty"`
 
 	Started []StartedRun `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
+	// Running is set until the search ends, so that a search that was killed between two runs does not look complete.
+	Running bool `json:"running,omitempty"`
 }
+
+// isUnfinished reports whether the search still runs or was killed. Older reports have only Started.
+func (f Findings) isUnfinished() bool { return f.Running || len(f.Started) > 0 }
 
 // StartedRun holds the data needed to reproduce a run that has started, but whose result is not in the report yet.
 type StartedRun struct {
@@ -142,7 +147,7 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 		return run.Violation
 	case len(f.FailedRecoveries) > 0:
 		return run.Fail
-	case len(f.Started) > 0: // The search still runs or was killed, so these runs may hold a violation.
+	case f.isUnfinished():
 		return run.Inconclusive
 	case f.StopReason != "", len(f.UnconfirmedOrPending()) > 0, plans == 0, runs == len(f.InconclusiveRuns):
 		return run.Inconclusive

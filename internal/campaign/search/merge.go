@@ -53,7 +53,7 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 		all.UncheckedNote = cmp.Or(all.UncheckedNote, p.UncheckedNote)
 		if p.StopReason != "" {
 			stopped = append(stopped, p.StopReason)
-		} else if len(p.Started) > 0 {
+		} else if p.isUnfinished() {
 			stopped = append(stopped, "a shard still runs, or was killed; repeat its command to resume it")
 		}
 	}

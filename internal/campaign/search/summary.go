@@ -94,7 +94,7 @@ func (f Findings) headline(e Effort, failures []describedFailure) string {
 		return "suspected, but not confirmed: " + failures[0].kind
 	case e.Tested == 0:
 		return "no " + e.Unit + " was tested"
-	case f.StopReason != "" || len(f.Started) > 0:
+	case f.StopReason != "" || f.isUnfinished():
 		return "no failure found, but the " + e.Command + " is incomplete"
 	case len(f.InconclusiveRuns) > 0:
 		return "no failure found, but " + quantity.Plural(len(f.InconclusiveRuns), "run") + " could not be judged"

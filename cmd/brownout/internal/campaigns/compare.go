@@ -251,7 +251,8 @@ func (opt compareOptions) runPairs(
 		}
 		fmt.Fprintf(diag, "%7.1fs  pair %d of at most %d  %s\n",
 			took.Seconds(), len(e.Pairs), e.InterimAnalyses[len(e.InterimAnalyses)-1].Pairs, e.LatestPairSummary())
-		if err := e.Write(dir); err != nil {
+		interim := e.Unfinished()
+		if err := errors.Join(interim.Write(dir), interim.Report(dir).WriteFiles(dir)); err != nil {
 			return dir, err
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation

@@ -233,6 +233,7 @@ func (s *faultSearch) execute(ctx context.Context, o *console.Output, find func(
 	if err := s.series.Close(); err != nil {
 		return &console.UsageError{Err: err}
 	}
+	s.removeEarlierReports()
 	r, runs, stopped := find()
 	if err := s.series.Close(); err != nil {
 		fmt.Fprintln(o.WrappedErrOut(), "brownout: warning:", err)
@@ -252,6 +253,17 @@ func (s *faultSearch) execute(ctx context.Context, o *console.Output, find func(
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// removeEarlierReports removes the page and the JUnit file of a search that resumes. If the search were killed, they
+// would still show the earlier verdict.
+func (s *faultSearch) removeEarlierReports() {
+	if !console.IsFile(filepath.Join(s.Dir, s.Command+".json")) {
+		return
+	}
+	for _, name := range []string{execute.SummaryPageFile(s.Command), run.JUnitFile} {
+		_ = os.Remove(filepath.Join(s.Dir, name)) // most searches have no JUnit file
+	}
 }
 
 // checkOutputDir rejects an output directory that holds another command's results, or unrelated files that the search
