@@ -31,6 +31,9 @@ type Runner struct {
 
 	OptionsFor func(Job) runner.Options // returns the options of a run
 	OnRunEnd   func(text.Outcome)       // receives the outcome of each run
+	// OnProgress is called after each run, before OnRunEnd. unfinished has the runs that are still to come, as from
+	// [Runner.Unfinished]. It may be nil.
+	OnProgress func(done, unfinished []text.Outcome)
 
 	execute func(context.Context, runner.Options) text.Outcome // replaces [runner.Run] in tests
 }
@@ -46,8 +49,17 @@ func (r Runner) Run(ctx context.Context, plans []*plan.Plan) (done []text.Outcom
 			runsByName[p.Scenario]++
 			outcome := r.runOnce(ctx, p, Job{Index: i, Number: runsByName[p.Scenario]})
 			outcome.Again = outcome.ExitCode == run.Inconclusive.ExitCode() && retries < r.Retries && ctx.Err() == nil
-			r.OnRunEnd(outcome)
 			done = append(done, outcome)
+
+			remaining := plans[i+1:]
+			if outcome.Again {
+				remaining = plans[i:]
+			}
+			if r.OnProgress != nil {
+				r.OnProgress(done, r.Unfinished(done, remaining))
+			}
+			r.OnRunEnd(outcome)
+
 			if outcome.Again {
 				continue
 			}
@@ -60,11 +72,38 @@ func (r Runner) Run(ctx context.Context, plans []*plan.Plan) (done []text.Outcom
 	return done, 0
 }
 
+// Unfinished returns an outcome with [text.ErrUnfinished] for each plan that remains after the runs in done.
+func (r Runner) Unfinished(done []text.Outcome, remaining []*plan.Plan) (unfinished []text.Outcome) {
+	numbers := map[string]int{}
+	for _, o := range done {
+		numbers[o.Scenario]++
+	}
+
+	for _, p := range remaining {
+		numbers[p.Scenario]++
+		unfinished = append(unfinished, text.Outcome{
+			Scenario: p.Scenario,
+			File:     p.File,
+			Number:   numbers[p.Scenario],
+			Seed:     p.Seed,
+			Dir:      r.subdir(p, numbers[p.Scenario]),
+			ExitCode: run.Inconclusive.ExitCode(),
+			Err:      text.ErrUnfinished,
+		})
+	}
+	return unfinished
+}
+
+// subdir returns the directory in [Runner.OutDir] for the run of p with the given number.
+func (r Runner) subdir(p *plan.Plan, number int) string {
+	return filepath.Join(r.OutDir, fmt.Sprintf("%s-%d", p.Scenario, number))
+}
+
 func (r Runner) runOnce(ctx context.Context, p *plan.Plan, job Job) text.Outcome {
 	job.ID = runner.NewID(p.Scenario)
 	job.Dir = RunDir(r.OutDir, job.ID)
 	if r.OutDir != "" && r.Subdirs {
-		job.Dir = filepath.Join(r.OutDir, fmt.Sprintf("%s-%d", p.Scenario, job.Number))
+		job.Dir = r.subdir(p, job.Number)
 	}
 	began := time.Now()
 	outcome := r.execute(ctx, r.OptionsFor(job))

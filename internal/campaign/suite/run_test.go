@@ -117,3 +117,29 @@ func TestSuiteExitCodeAccountsForRetriedAndUnstartedRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestProgressListsEveryRunBeforeItsEndIsReported(t *testing.T) {
+	a, b := &plan.Plan{Scenario: "a"}, &plan.Plan{Scenario: "b"}
+	codes := []int{4, 1, 0, 0}
+	var got []string
+
+	r := Runner{OutDir: "out", Subdirs: true, Retries: 1}
+	r.OptionsFor = func(job Job) runner.Options { return runner.Options{Dir: job.Dir} }
+	r.execute = func(_ context.Context, opt runner.Options) text.Outcome {
+		code := codes[0]
+		codes = codes[1:]
+		return text.Outcome{Scenario: opt.Dir[len("out/"):][:1], Dir: opt.Dir, ExitCode: code}
+	}
+	r.OnProgress = func(_, unfinished []text.Outcome) {
+		for _, o := range unfinished {
+			got = append(got, filepath.Base(o.Dir))
+		}
+	}
+	r.OnRunEnd = func(o text.Outcome) { got = append(got, "("+filepath.Base(o.Dir)+")") }
+	r.Run(t.Context(), []*plan.Plan{a, b, a})
+
+	const want = "a-2 b-1 a-3 (a-1) b-1 a-3 (a-2) a-3 (b-1) (a-3)"
+	if strings.Join(got, " ") != want {
+		t.Errorf("unfinished and (ended) runs are %v, want %s", got, want)
+	}
+}

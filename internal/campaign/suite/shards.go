@@ -19,7 +19,9 @@ const StateFile = "test.json"
 type State struct {
 	Campaign   shard.Identity `json:"campaign"`
 	Runs       []Run          `json:"runs"`
-	NotStarted int            `json:"not_started"`
+	NotStarted int            `json:"not_started"` // the number of runs that have not ended
+	// Unfinished lists the runs that NotStarted counts. Older versions stored only the count.
+	Unfinished []Run `json:"unfinished,omitempty"`
 }
 
 // A Run is the stored form of a [text.Outcome]. The run's full result is stored separately, in the run's directory.
@@ -34,17 +36,22 @@ type Run struct {
 	Retried  bool          `json:"retried,omitempty"`
 }
 
-// Save writes a suite's [State] into dir. done holds the finished runs.
-func Save(dir string, id shard.Identity, done []text.Outcome, notStarted int) error {
-	s := State{Campaign: id, Runs: []Run{}, NotStarted: notStarted}
-	for _, o := range done {
+// Save writes a suite's [State] into dir.
+func Save(dir string, id shard.Identity, done, unfinished []text.Outcome) error {
+	s := State{Campaign: id, Runs: storedRuns(done), NotStarted: len(unfinished), Unfinished: storedRuns(unfinished)}
+	return run.WriteDocument(filepath.Join(dir, StateFile), s)
+}
+
+func storedRuns(outcomes []text.Outcome) []Run {
+	runs := []Run{}
+	for _, o := range outcomes {
 		r := Run{o.Scenario, o.File, o.Seed, filepath.Base(o.Dir), o.ExitCode, "", o.WallTime, o.Again}
 		if o.Result.Schema == "" {
 			r.Error = o.Reason()
 		}
-		s.Runs = append(s.Runs, r)
+		runs = append(runs, r)
 	}
-	return run.WriteDocument(filepath.Join(dir, StateFile), s)
+	return runs
 }
 
 // Read returns the state in a suite's directory.
@@ -55,8 +62,8 @@ func Read(dir string) (s State, _ shard.Identity, err error) {
 	return s, s.Campaign, nil
 }
 
-// Merge returns the runs of all shards. A missing or incomplete shard counts as one inconclusive run, so that JUnit
-// shows it. A run whose result is missing is also inconclusive, unless it had failed.
+// Merge returns the runs of all shards. An unfinished run and a missing shard count as inconclusive runs, so that JUnit
+// shows them. A run whose result is missing is also inconclusive, unless it had failed.
 func Merge(set shard.Set[State]) (all []text.Outcome) {
 	inconclusive := run.Inconclusive.ExitCode()
 	numbers := map[string]int{}
@@ -86,7 +93,18 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 			}
 			add(o)
 		}
-		if n := p.State.NotStarted; n > 0 {
+
+		for _, r := range p.State.Unfinished {
+			add(text.Outcome{
+				Scenario: r.Scenario,
+				File:     r.File,
+				Seed:     r.Seed,
+				Dir:      filepath.Join(p.Dir, filepath.Base(r.Dir)),
+				ExitCode: inconclusive,
+				Err:      text.ErrUnfinished,
+			})
+		}
+		if n := p.State.NotStarted - len(p.State.Unfinished); n > 0 {
 			add(text.Outcome{Scenario: "shard", Dir: p.Dir, ExitCode: inconclusive, Err: fmt.Errorf(
 				"shard %s in %s is incomplete; runs not started: %d", p.State.Campaign.Shard, p.Dir, n)})
 		}

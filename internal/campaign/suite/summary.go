@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -84,7 +85,7 @@ func verdictOf(o text.Outcome) run.Verdict {
 // outcomeRows returns a row for a run. A run that did not pass also gets its reason, and the command that shows it.
 func outcomeRows(label string, o text.Outcome) []summary.Row {
 	row := summary.Row{Label: label, Text: o.Scenario}
-	if o.Dir != "" {
+	if o.Dir != "" && !errors.Is(o.Err, text.ErrUnfinished) {
 		row.Link = filepath.Join(o.Dir, htmlpage.FileName)
 	}
 	if o.ExitCode != 0 {

@@ -30,6 +30,9 @@ type Outcome struct {
 	Again    bool          // whether the run was inconclusive and was retried, so that it does not count
 }
 
+// ErrUnfinished is the [Outcome.Err] of a run that has not ended, or that never started.
+var ErrUnfinished = errors.New("unfinished: the command still runs, or stopped before the end of this run")
+
 func (o Outcome) hasResult() bool { return o.Result.Schema != "" }
 
 // status returns the run's verdict or, if the run has no verdict, a label derived from its error and exit code.
@@ -39,6 +42,8 @@ func (o Outcome) status() string {
 		return string(o.Result.Verdict)
 	case errors.Is(o.Err, errors.ErrUnsupported):
 		return "unsupported"
+	case errors.Is(o.Err, ErrUnfinished):
+		return "unfinished"
 	case o.ExitCode == run.Inconclusive.ExitCode():
 		return string(run.Inconclusive)
 	}
@@ -67,7 +72,7 @@ func (o Outcome) Reason() string {
 
 // statusOrder lists the values of [Outcome.status] from worst to best.
 var statusOrder = []string{
-	string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run",
+	string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", "unfinished",
 	string(run.Pass),
 }
 

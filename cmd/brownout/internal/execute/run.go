@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"brownout/cmd/brownout/internal/console"
 	"brownout/cmd/brownout/internal/usage"
 	"brownout/internal/analysis/expect"
+	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/suite"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
@@ -153,11 +155,19 @@ func runScenarios(ctx context.Context, args []string, opt RunOptions) error {
 	}
 	runs.OnRunEnd = func(outcome text.Outcome) { printRunEnd(o, outcome, keeper.hasKept, opt.epilogue) }
 
+	files := suiteFiles{dir: opt.OutDir, id: suiteIdentity(all, shard.Shard{})}
+	if len(all) > 1 {
+		if err := files.begin(runs.Unfinished(nil, plansOf(all))); err != nil {
+			return &console.UsageError{Err: err}
+		}
+		runs.OnProgress = files.saveProgress
+	}
+
 	console.SurviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
 	err = overallError(done, missing)
 	if len(all) > 1 {
-		summarizeRuns(o, done, missing, opt.OutDir, console.ExitCode(err))
+		summarizeRuns(o, done, missing, files, console.ExitCode(err))
 	}
 	return err
 }
@@ -183,14 +193,20 @@ func printRunEnd(o *console.Output, outcome text.Outcome, nodesWereKept bool, ep
 	}
 }
 
-// summarizeRuns writes the combined reports of several runs to dir if it is set, and prints the overall verdict.
-// missing is the number of runs that were not started.
-func summarizeRuns(o *console.Output, done []text.Outcome, missing int, dir string, code int) {
-	if dir != "" {
-		if err := text.WriteCombinedReports(dir, done); err != nil {
+// summarizeRuns completes the combined reports of several runs, and prints the overall verdict. missing is the number
+// of runs that were not started.
+func summarizeRuns(o *console.Output, done []text.Outcome, missing int, files suiteFiles, code int) {
+	if files.dir != "" {
+		err := errors.Join(files.stateErr, files.reportErr)
+		if missing == 0 {
+			// Without the state, "brownout show" lists every run in the directory, including those of earlier commands.
+			err = errors.Join(err, os.Remove(filepath.Join(files.dir, suite.StateFile)))
+		}
+		if err != nil {
 			fmt.Fprintln(o.WrappedErrOut(), "brownout: write the combined reports:", err)
 		}
 	}
+
 	w := o.Out
 	term := o.Term
 	if o.JSON {

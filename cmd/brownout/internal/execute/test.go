@@ -110,17 +110,10 @@ func testScenarios(ctx context.Context, patterns []string, opt SuiteOptions) err
 	if opt.DryRun {
 		return opt.printValidScenarios(o, all)
 	}
-	// Create the report directories first, so that an error appears before the runs.
-	for _, folder := range []string{opt.OutDir, filepath.Dir(opt.junit)} {
-		if folder != "" {
-			if err := owner.MkdirAll(folder, 0o755); err != nil {
-				return &console.UsageError{Err: fmt.Errorf("create the report directory: %w", err)}
-			}
-		}
-	}
 	t := &SuiteReporter{
 		Output: o, Opt: opt, Out: o.Out, scenarios: all, shard: part,
 		keeper: newNodeKeeper(o, opt.Keep),
+		files:  suiteFiles{dir: opt.OutDir, id: id, junit: opt.junit, hasPage: true},
 	}
 	if o.JSON {
 		t.Out = o.ErrOut // keep stdout for the JSON result of each run
@@ -141,25 +134,20 @@ func testScenarios(ctx context.Context, patterns []string, opt SuiteOptions) err
 		t.NameWidth = max(t.NameWidth, len(l.Plan.Scenario))
 	}
 	began := time.Now()
-	// save the state first, so that the results of a killed command do not look complete to "brownout merge"
-	if opt.OutDir != "" {
-		if err := suite.Save(opt.OutDir, id, nil, len(all)); err != nil {
-			return &console.UsageError{Err: err}
-		}
+	runs := suite.Runner{
+		OutDir: opt.OutDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, OptionsFor: t.beginRun,
+		OnRunEnd: t.reportProgress, OnProgress: t.files.saveProgress,
 	}
+	if err := t.files.begin(runs.Unfinished(nil, plansOf(all))); err != nil {
+		return &console.UsageError{Err: err}
+	}
+
 	// The runs still end as unsupported, for the JUnit file, but their lines have no room for the remedy.
 	if err := runner.RequireClusterPrivileges(); err != nil {
 		console.PrintError(err.Error())
 	}
-	runs := suite.Runner{
-		OutDir: opt.OutDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, OptionsFor: t.beginRun,
-		OnRunEnd: t.reportProgress,
-	}
 	console.SurviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
-	if opt.OutDir != "" {
-		t.saveErr = suite.Save(opt.OutDir, id, done, missing)
-	}
 	return t.Conclude(done, missing, time.Since(began))
 }
 
@@ -277,7 +265,7 @@ type SuiteReporter struct {
 	keeper    nodeKeeper
 	Out       io.Writer // receives one line per run, and the totals
 	NameWidth int       // length of the longest scenario name
-	saveErr   error     // error from saving the state for "brownout merge"
+	files     suiteFiles
 
 	shuffleFlag string // the flag that repeats the order of the runs; empty if the order is not random
 	runsEnded   int    // number of runs that have ended, not counting those that are retried
@@ -430,18 +418,18 @@ func (r *SuiteReporter) Conclude(done []text.Outcome, missing int, took time.Dur
 
 // writeReports writes the requested combined reports of all runs.
 func (r *SuiteReporter) writeReports(done []text.Outcome) error {
-	errs := []error{r.saveErr}
+	all := slices.Concat(done, r.files.unfinished)
+	errs := []error{r.files.stateErr}
 	if r.Opt.OutDir != "" {
-		errs = append(errs, text.WriteCombinedReports(r.Opt.OutDir, done))
+		errs = append(errs, text.WriteCombinedReports(r.Opt.OutDir, all))
 		errs = append(errs, WriteSuitePage(r.Opt.OutDir, filepath.Join(r.Opt.OutDir, SummaryPageFile("test"))))
 	}
 	if r.Opt.junit != "" {
-		errs = append(errs, WriteFile(r.Opt.junit, os.O_TRUNC,
-			func(w io.Writer, _ int64) error { return text.WriteCombinedJUnit(w, done) }))
+		errs = append(errs, writeJUnit(r.Opt.junit, all))
 	}
 	if page := os.Getenv("GITHUB_STEP_SUMMARY"); r.Opt.Github && page != "" {
 		errs = append(errs, WriteFile(page, os.O_APPEND,
-			func(w io.Writer, before int64) error { return text.WriteGitHubStepSummary(w, done, before) }))
+			func(w io.Writer, before int64) error { return text.WriteGitHubStepSummary(w, all, before) }))
 	}
 	return errors.Join(errs...)
 }
