@@ -26,10 +26,10 @@ import (
 	"brownout/internal/observe"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
 	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
+	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
 )
 
@@ -176,10 +176,10 @@ func ServeMain(args []string, parser EntryParser) int {
 // serve reads a plan from stdin and runs its cluster until the cluster is stopped. It reports the startup on ready.
 func serve(ctx context.Context, o StartOptions, ready *os.File) (err error) {
 	dir := o.Dir
-	if err := owner.RegisterOutputDir(dir, owner.Private); err != nil {
+	if err := outputdir.RegisterOutputDir(dir, outputdir.Private); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, owner.ChownOutputDir(dir)) }()
+	defer func() { err = errors.Join(err, outputdir.ChownOutputDir(dir)) }()
 	p := new(plan.Plan)
 	if err := json.NewDecoder(os.Stdin).Decode(p); err != nil {
 		return fmt.Errorf("read the plan: %w", err)

@@ -11,7 +11,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/escape"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
+	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
 )
 
@@ -21,7 +21,7 @@ const abortedSubcommand = "_aborted"
 // Abort ends this process immediately. As root, it re-executes the program to kill the nodes and to give their files to
 // their recipient.
 func Abort() {
-	if dirs := owner.PendingOutputDirs(); dirs != nil {
+	if dirs := outputdir.PendingOutputDirs(); dirs != nil {
 		// If the exec fails, just exit.
 		_ = syscall.Exec(SelfExePath, append([]string{os.Args[0], abortedSubcommand}, dirs...), os.Environ())
 	}
@@ -31,16 +31,16 @@ func Abort() {
 // abortedMain cleans up the runs in dirs after an abort, and gives their files to their recipient.
 func abortedMain(dirs []string) int {
 	for _, dir := range dirs {
-		err := owner.RegisterOutputDir(dir, owner.Private)
+		err := outputdir.RegisterOutputDir(dir, outputdir.Private)
 		if _, err := fs.Stat(run.FS(dir), run.NodesDir); err != nil {
-			owner.ForgetOutputDir(dir)
+			outputdir.ForgetOutputDir(dir)
 			continue // no node has started, or the path is not a run directory any more
 		}
 		if err == nil {
 			err = undo.UnwindFile(filepath.Join(dir, run.CleanupFile), undo.Revert)
 		}
 		if err == nil || errors.Is(err, fs.ErrNotExist) {
-			err = owner.ChownOutputDir(dir)
+			err = outputdir.ChownOutputDir(dir)
 		}
 		if err != nil {
 			fmt.Fprintln(escape.NewWriter(os.Stderr), "brownout: warning:", err)
@@ -54,7 +54,7 @@ func reaperMain(args []string) int {
 	supervisor := os.Getppid()
 	code := cluster.ReaperMain(args)
 	if code == 0 {
-		_, _ = owner.ChownAbandonedDirs(supervisor) // the reaper has no output
+		_, _ = outputdir.ChownAbandonedDirs(supervisor) // the reaper has no output
 	}
 	return code
 }

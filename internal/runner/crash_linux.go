@@ -15,8 +15,8 @@ import (
 	"brownout/internal/escape"
 	"brownout/internal/escape/secret"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
 	"brownout/internal/sys/crash"
+	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
 )
 
@@ -93,10 +93,10 @@ func crashedMain(args []string) int {
 			continue
 		}
 		a := &activeRun{Options: Options{Dir: r[0], ID: r[1], StoreDir: r[2], Warn: warn}}
-		warn(owner.RegisterOutputDir(a.Dir, owner.Private))
+		warn(outputdir.RegisterOutputDir(a.Dir, outputdir.Private))
 		warn(undo.UnwindFile(filepath.Join(a.Dir, run.CleanupFile), undo.Revert))
 		warn(a.recordCrash(stack))
-		warn(owner.ChownOutputDir(a.Dir))
+		warn(outputdir.ChownOutputDir(a.Dir))
 		fmt.Fprintf(stderr, "brownout: %s has the result, and the stack in %s\n", a.Dir, run.CrashFile)
 		runs = append(runs, a)
 	}

@@ -25,10 +25,10 @@ import (
 	"brownout/internal/report/html"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
 	"brownout/internal/seed"
 	"brownout/internal/session"
 	"brownout/internal/testbed"
+	"brownout/internal/testbed/outputdir"
 	"brownout/internal/workload"
 )
 
@@ -120,7 +120,7 @@ func Run(ctx context.Context, o Options) text.Outcome {
 	defer a.resultReserve.Release()
 	done := a.registerWithCrashHandler()
 	out := a.finish(ctx, a.execute(ctx))
-	if err := owner.ChownOutputDir(o.Dir); err != nil {
+	if err := outputdir.ChownOutputDir(o.Dir); err != nil {
 		a.warn(err)
 	}
 	done() // not deferred: after a panic, the crash handler must still see the run as unfinished

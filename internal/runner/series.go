@@ -16,6 +16,7 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
+	"brownout/internal/testbed/outputdir"
 )
 
 const (
@@ -142,8 +143,9 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 	if saved.dir, err = filepath.Abs(filepath.Join(s.Dir, savedDisksDir, ShortID(o.ID))); err != nil {
 		return err
 	}
-	// owner.RegisterOutputDir registers the directory, so that [Abort] can clean it up.
-	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.RegisterOutputDir(saved.dir, owner.Private)); err != nil {
+	// outputdir.RegisterOutputDir registers the directory, so that [Abort] can clean it up.
+	err = cmp.Or(owner.MkdirAll(saved.dir, 0o700), outputdir.RegisterOutputDir(saved.dir, outputdir.Private))
+	if err != nil {
 		return err
 	}
 	o.Dir = saved.dir
@@ -179,7 +181,7 @@ func (s *Series) Close() error {
 		saved := entry.(*savedDisks)
 		saved.cancel()
 		<-saved.done
-		owner.ForgetOutputDir(saved.dir)
+		outputdir.ForgetOutputDir(saved.dir)
 	}
 	s.disks.Clear()
 	return os.RemoveAll(filepath.Join(s.Dir, savedDisksDir))

@@ -14,10 +14,11 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/run/owner"
+	"brownout/internal/testbed/outputdir"
 )
 
 // MakeRunDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once
-// the run's nodes have stopped, call [owner.ChownOutputDir] to give the files to their recipient.
+// the run's nodes have stopped, call [outputdir.ChownOutputDir] to give the files to their recipient.
 func MakeRunDir(dir string, p *plan.Plan) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -38,7 +39,7 @@ func MakeRunDir(dir string, p *plan.Plan) (err error) {
 	if err := checkWritable(dir, p.Target); err != nil {
 		return &DirError{dir, err}
 	}
-	if err := owner.RegisterOutputDir(dir, privacyOf(p)); err != nil {
+	if err := outputdir.RegisterOutputDir(dir, privacyOf(p)); err != nil {
 		return &DirError{dir, err}
 	}
 	return nil
@@ -46,20 +47,20 @@ func MakeRunDir(dir string, p *plan.Plan) (err error) {
 
 // privacyOf returns whether the nodes' data may become readable to every user. A store's files are not masked, so that
 // is safe only if the plan has no secret, and if no program of the user can write one there.
-func privacyOf(p *plan.Plan) owner.Privacy {
+func privacyOf(p *plan.Plan) outputdir.Privacy {
 	t := p.Target
 	hasProgram := func(g plan.Group) bool { return g.Program != nil }
 	hasUsersNodes := t.Program != nil || slices.ContainsFunc(t.Groups, hasProgram)
 	hasUsersCommands := p.Load.Tool != nil || len(t.Setup)+len(p.Checks)+len(p.ActionCommands) > 0
 	hasCredentials := t.Auth != nil || t.TLS != nil
 	if hasUsersNodes || hasUsersCommands || hasCredentials {
-		return owner.Private
+		return outputdir.Private
 	}
 
 	if bytes.Contains(secret.MaskJSON(plan.Encode(p)), []byte(secret.Placeholder)) {
-		return owner.Private
+		return outputdir.Private
 	}
-	return owner.Public
+	return outputdir.Public
 }
 
 // minRunFilesBytes is the minimum free space for the files in which a run records its events and history.

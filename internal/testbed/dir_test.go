@@ -5,7 +5,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
-	"brownout/internal/run/owner"
+	"brownout/internal/testbed/outputdir"
 )
 
 // The required free space must include one log segment for each shard of each node.
@@ -32,7 +32,8 @@ func TestDataIsPublicOnlyIfItCannotHoldASecret(t *testing.T) {
 	secrets.Add("LICENSE", "a-licence-of-the-user")
 	secrets.Register()
 
-	if got := privacyOf(&plan.Plan{Target: plan.Target{Config: map[string]string{"log": "wal"}}}); got != owner.Public {
+	builtin := plan.Plan{Target: plan.Target{Config: map[string]string{"log": "wal"}}}
+	if privacyOf(&builtin) != outputdir.Public {
 		t.Error("a built-in store without secrets is private")
 	}
 	for name, p := range map[string]plan.Plan{
@@ -45,7 +46,7 @@ func TestDataIsPublicOnlyIfItCannotHoldASecret(t *testing.T) {
 		"tool":    {Load: plan.Load{Tool: &plan.Tool{}}},
 		"check":   {Checks: []plan.Check{{}}},
 	} {
-		if privacyOf(&p) != owner.Private {
+		if privacyOf(&p) != outputdir.Private {
 			t.Errorf("%s: the data is public", name)
 		}
 	}

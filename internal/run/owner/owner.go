@@ -2,9 +2,8 @@
 // sudo, the owner of the directory in which the output is created. That is the user of a CI runner whose workspace is
 // mounted into a container.
 //
-// A file or directory changes its owner when it is created, so existing files keep their owners. A directory in which
-// nodes write is registered with [RegisterOutputDir] while it is empty. After the nodes have stopped, [ChownOutputDir]
-// changes the owner of all its contents. If the command is killed, [ChownAbandonedDirs] does that.
+// A file or directory changes its owner when it is created, so existing files keep their owners. Package outputdir
+// handles the directories in which nodes write.
 package owner
 
 import (
@@ -49,6 +48,12 @@ func recipientIn(dir string) user {
 		return user{}
 	}
 	return ownerOf(st)
+}
+
+// RecipientIn returns the IDs of the user who gets what this process creates in dir. They are 0 if root keeps it.
+func RecipientIn(dir string) (uid, gid int) {
+	u := recipientIn(dir)
+	return u.uid, u.gid
 }
 
 // recipientOf returns the user who gets a new file at path.

@@ -7,8 +7,8 @@ import (
 
 	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/escape"
-	"brownout/internal/run/owner"
 	"brownout/internal/target/compose/image"
+	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
 )
 
@@ -48,7 +48,7 @@ func runClean(ctx context.Context, format string, dry, all bool) error {
 
 // chownAbandonedOutput gives the directories of killed runs to their recipients.
 func chownAbandonedOutput(o *console.Output) error {
-	dirs, err := owner.ChownAbandonedDirs(owner.AnyProcess)
+	dirs, err := outputdir.ChownAbandonedDirs(outputdir.AnyProcess)
 	for _, dir := range dirs {
 		fmt.Fprintln(o.ErrOut, "set the owner of the files in", escape.SingleLine(dir))
 	}

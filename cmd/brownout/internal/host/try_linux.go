@@ -10,8 +10,8 @@ import (
 	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/livecluster"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
 	"brownout/internal/runner"
+	"brownout/internal/testbed/outputdir"
 	"brownout/scenarios"
 )
 
@@ -52,7 +52,7 @@ func runTry(ctx context.Context, o *console.Output, file string, opt UpOptions) 
 			printStep(o.ErrOut, s, o.ErrOutWidth)
 		}
 	})
-	if err := owner.ChownOutputDir(dir); err != nil {
+	if err := outputdir.ChownOutputDir(dir); err != nil {
 		fmt.Fprintln(o.WrappedErrOut(), "brownout: warning:", err)
 	}
 	if o.JSON {

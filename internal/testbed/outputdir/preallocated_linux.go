@@ -1,4 +1,4 @@
-package owner
+package outputdir
 
 import (
 	"bytes"

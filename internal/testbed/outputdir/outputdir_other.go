@@ -1,6 +1,6 @@
 //go:build !linux
 
-package owner
+package outputdir
 
 import (
 	"io/fs"

@@ -1,4 +1,8 @@
-package owner
+// Package outputdir gives the files of a run's nodes to the recipient that package owner chooses.
+//
+// A directory is registered with [RegisterOutputDir] while it is empty. After the nodes have stopped, [ChownOutputDir]
+// changes the owner of all its contents. If the command is killed, ChownAbandonedDirs does that.
+package outputdir
 
 import (
 	"cmp"
@@ -9,7 +13,11 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
+
+	"brownout/internal/run/owner"
 )
+
+type user struct{ uid, gid int }
 
 // A Privacy says whether the files of a directory may become readable to every user.
 type Privacy int
@@ -47,7 +55,8 @@ func RegisterOutputDir(dir string, privacy Privacy) error {
 	}
 
 	ForgetOutputDir(path)
-	d := &outputDir{root: root, recipient: recipientIn(dir), privacy: privacy}
+	uid, gid := owner.RecipientIn(dir)
+	d := &outputDir{root: root, recipient: user{uid, gid}, privacy: privacy}
 	d.claim = writeClaim(path, d)
 	registeredOutputDirs.Store(path, d)
 	return nil
@@ -98,7 +107,7 @@ func (d *outputDir) chown() error {
 	if err == nil {
 		w := chownWalker{
 			user:      d.recipient,
-			isPublic:  d.privacy == Public && d.recipient.isRoot(),
+			isPublic:  d.privacy == Public && d.recipient.uid == 0,
 			device:    inodeOf(top).device,
 			linksSeen: map[inode]uint64{},
 		}
@@ -178,7 +187,7 @@ func (w *chownWalker) chmodAndChown(dir *os.Root, name string, st fs.FileInfo, a
 		read := access &^ 0o200
 		mode = mode&^0o022 | read>>3 | read>>6
 	}
-	if st.Mode()&^fs.ModeType == mode && ownerOf(st).uid == w.uid {
+	if st.Mode()&^fs.ModeType == mode && uidOf(st) == w.uid {
 		return nil
 	}
 
