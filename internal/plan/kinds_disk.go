@@ -64,6 +64,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
 		Subsystem: SubsystemDisk,
+		Nullable:  NullableKeys{Fault: "p10_ns p50_ns p99_ns node_n node_hits", Heal: "p10_ns p50_ns"},
 		Effects:   always(LoadsHostDisk),
 		Check:     checkDiskDelay,
 		Advice:    diskAdvice,
@@ -113,6 +114,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
 		Subsystem:    SubsystemDisk,
+		Nullable:     NullableKeys{Fault: "on_ns returned others_n", Heal: "p50_ns"},
 		Effects:      always(LoadsHostDisk),
 		Check:        checkDiskHang,
 		Advice:       diskAdvice,
@@ -136,6 +138,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
 		Subsystem:    SubsystemDisk,
+		Nullable:     NullableKeys{Fault: "bytes_per_s", Heal: "bytes_per_s"},
 		Effects:      always(LoadsHostDisk),
 		Advice:       diskAdvice,
 		Culprit:      "disk",
@@ -158,6 +161,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
 		Subsystem:    SubsystemDisk,
+		Nullable:     NullableKeys{Fault: "ops_per_s", Heal: "ops_per_s"},
 		Effects:      always(LoadsHostDisk),
 		Advice:       diskAdvice,
 		Culprit:      "disk",
@@ -181,6 +185,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.error", Doc: "make a node's file operations fail",
 		Subsystem: SubsystemDisk,
+		Nullable:  NullableKeys{Fault: "percent sigma_percent others node_n node_hits", Heal: "p50_ns"},
 		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Advice:    diskAdvice,
 		Providers: []Provider{
@@ -218,6 +223,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.full", Doc: "fill a node's disk, so that growing a file fails with ENOSPC",
 		Subsystem: SubsystemDisk,
+		Nullable:  NullableKeys{Fault: "percent sigma_percent others", Heal: "p50_ns"},
 		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Advice:    diskAdvice,
 		Providers: []Provider{providerFUSE},
@@ -265,6 +271,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads from its disk",
 		Subsystem: SubsystemDisk,
+		Nullable:  NullableKeys{Fault: "percent sigma_percent others", Heal: "p50_ns"},
 		Effects:   always(DamagesData | LoadsHostDisk),
 		Advice:    diskAdvice,
 		Providers: []Provider{providerFUSE},

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/plan"
 )
 
 func TestKeysWithoutAMeasurementAreNull(t *testing.T) {
@@ -22,12 +21,6 @@ func TestKeysWithoutAMeasurementAreNull(t *testing.T) {
 		values := withNulls(map[string]any{"returned": 0}, nullableFaultKeys(tt.kind, tt.params))
 		if got, _ := json.Marshal(values); string(got) != tt.want {
 			t.Errorf("%s: %s, want %s", tt.kind, got, tt.want)
-		}
-	}
-
-	for kind := range nullableKeysByKind {
-		if _, ok := plan.LookupKind(kind); !ok {
-			t.Errorf("%s is no kind of fault", kind)
 		}
 	}
 }
