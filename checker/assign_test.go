@@ -152,7 +152,7 @@ func TestAppendOnlyHistoryVerdictsAgreeWithPorcupine(t *testing.T) {
 			}
 		}
 	}
-	if verdicts[OK] < 200 || verdicts[Illegal] < 50 {
+	if verdicts[OK] < scaledRounds(t, 2000) || verdicts[Illegal] < scaledRounds(t, 500) {
 		t.Errorf("lopsided: %v", verdicts)
 	}
 }
