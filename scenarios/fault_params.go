@@ -357,3 +357,13 @@ func defaultApplies(k plan.Kind, p plan.Param, given plan.Params) bool {
 	}
 	return p.Default != "" && !isUnusedParam(k, p, given) && (p.DefaultUnless == "" || !has(p.DefaultUnless))
 }
+
+// isUnusedParam reports whether a fault's parameter p has no effect, because each parameter that it modifies is absent
+// or unused itself.
+func isUnusedParam(k plan.Kind, p plan.Param, params plan.Params) bool {
+	hasEffect := func(name string) bool {
+		other, _ := k.Param(name)
+		return params.Has(other.Key()) && !isUnusedParam(k, other, params)
+	}
+	return p.OnlyWith != nil && !slices.ContainsFunc(p.OnlyWith, hasEffect)
+}

@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/scenarios/internal/spec"
+	"brownout/scenarios/internal/textedit"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -258,4 +259,21 @@ func convertToMapping(s *spec.Spec, n *yamldoc.Node, path string) error {
 	}
 	*n = mapping
 	return nil
+}
+
+// withEditedText returns a copy of the document whose text has the YAML value at the path that steps describe. It
+// returns nil if the layout of the text does not allow that.
+func (doc *document) withEditedText(steps []spec.PathStep, value string) *document {
+	file := textedit.Document{Text: doc.text, InsertedLines: slices.Clone(doc.insertedLines)}
+	if doc.treeDiffersFromText || !file.Set(doc.root, steps, value) {
+		return nil
+	}
+
+	edited := *doc
+	edited.text = file.Text
+	edited.insertedLines = file.InsertedLines
+	if edited.parseText() != nil {
+		return nil
+	}
+	return &edited
 }

@@ -16,6 +16,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/scenarios/internal/spec"
+	"brownout/scenarios/internal/textedit"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -440,7 +441,8 @@ func (s *Sweep) levelText(path string, n *yamldoc.Node) string {
 func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	switch {
 	case n.FlowStyle && n.End.Line == n.At.Line && !s.file.treeDiffersFromText:
-		return s.file.text[s.file.offset(n.At) : s.file.offset(n.End)+1]
+		file := textedit.Document{Text: s.file.text}
+		return file.Text[file.Offset(n.At) : file.Offset(n.End)+1]
 	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
 		return n.FormatInline()
 	}

@@ -1,8 +1,8 @@
-package scenarios
+// Package textedit sets a field in the text of a scenario, and keeps the comments and the layout around it.
+package textedit
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"brownout/scenarios/internal/spec"
@@ -16,21 +16,23 @@ type overrideSite struct {
 	missingFields []string       // field names of the override's path that do not exist yet below node
 }
 
-// withEditedText returns a copy of the document whose text has the YAML value at the path that steps describe. It
-// returns nil if the layout of the text does not allow that.
-func (doc *document) withEditedText(steps []spec.PathStep, value string) *document {
-	if doc.treeDiffersFromText {
-		return nil
-	}
+// A Document is the text of a YAML file.
+type Document struct {
+	Text          string
+	InsertedLines []int // the numbers of the lines that edits have added
+}
 
-	site := overrideSite{node: doc.root}
+// Set writes a YAML value at the path that steps describe. root is the parsed text. Set returns false if the layout of
+// the text does not allow the edit.
+func (doc *Document) Set(root *yamldoc.Node, steps []spec.PathStep, value string) bool {
+	site := overrideSite{node: root}
 	for _, step := range steps {
 		exists := site.missingFields == nil
 		switch e := site.node.Entry(step.Key); {
 		case step.Key == "" && exists && step.Index < len(site.node.Items):
 			site = overrideSite{node: site.node.Items[step.Index]}
 		case step.Key == "":
-			return nil
+			return false
 		case exists && e != nil:
 			site = overrideSite{node: e.Value, entry: e}
 		default:
@@ -38,16 +40,11 @@ func (doc *document) withEditedText(steps []spec.PathStep, value string) *docume
 		}
 	}
 
-	edited := *doc
-	edited.insertedLines = slices.Clone(doc.insertedLines)
-	if edited.setInText(site, value) != nil || edited.parseText() != nil {
-		return nil
-	}
-	return &edited
+	return doc.setInText(site, value) == nil
 }
 
-// setInText writes value into doc.text at the site t.
-func (doc *document) setInText(t overrideSite, value string) error {
+// setInText writes value into doc.Text at the site t.
+func (doc *Document) setInText(t overrideSite, value string) error {
 	if len(t.missingFields) > 0 {
 		return doc.insertFields(t, value)
 	}
@@ -55,18 +52,18 @@ func (doc *document) setInText(t overrideSite, value string) error {
 	if err != nil {
 		return err
 	}
-	if doc.text[from-1] == ':' {
+	if doc.Text[from-1] == ':' {
 		value = " " + value
 	}
 	// Count the line breaks of the old value and keep them, so that the following lines keep their numbers.
-	lineBreaks := strings.Count(doc.text[from:to], "\n")
-	doc.text = doc.text[:from] + value + strings.Repeat("\n", lineBreaks) + doc.text[to:]
+	lineBreaks := strings.Count(doc.Text[from:to], "\n")
+	doc.Text = doc.Text[:from] + value + strings.Repeat("\n", lineBreaks) + doc.Text[to:]
 	return nil
 }
 
 // insertFields adds fields that the file lacks, either after the opening brace of a flow mapping or as a new line above
 // the first field of a block mapping.
-func (doc *document) insertFields(t overrideSite, value string) error {
+func (doc *Document) insertFields(t overrideSite, value string) error {
 	last := len(t.missingFields) - 1
 	added := t.missingFields[last] + ": " + value
 	for i := last - 1; i >= 0; i-- {
@@ -76,37 +73,37 @@ func (doc *document) insertFields(t overrideSite, value string) error {
 		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.missingFields, "."), t.node.Kind)
 	}
 	if t.node.FlowStyle {
-		at := doc.offset(t.node.At) + 1
+		at := doc.Offset(t.node.At) + 1
 		if len(t.node.Keys) > 0 {
 			added += ", "
 		}
-		doc.text = doc.text[:at] + added + doc.text[at:]
+		doc.Text = doc.Text[:at] + added + doc.Text[at:]
 		return nil
 	}
 	first := t.node.Keys[0].At
-	at := doc.offset(first)
-	doc.text = doc.text[:at] + added + "\n" + strings.Repeat(" ", first.Col-1) + doc.text[at:]
-	for i, l := range doc.insertedLines {
+	at := doc.Offset(first)
+	doc.Text = doc.Text[:at] + added + "\n" + strings.Repeat(" ", first.Col-1) + doc.Text[at:]
+	for i, l := range doc.InsertedLines {
 		if l >= first.Line {
-			doc.insertedLines[i]++
+			doc.InsertedLines[i]++
 		}
 	}
-	doc.insertedLines = append(doc.insertedLines, first.Line)
+	doc.InsertedLines = append(doc.InsertedLines, first.Line)
 	return nil
 }
 
-// byteRange returns the offsets in doc.text at which the value of t.node starts and ends.
-func (doc *document) byteRange(t overrideSite) (from, to int, err error) {
+// byteRange returns the offsets in doc.Text at which the value of t.node starts and ends.
+func (doc *Document) byteRange(t overrideSite) (from, to int, err error) {
 	n := t.node
-	from = doc.offset(n.At)
+	from = doc.Offset(n.At)
 	switch {
-	case n.Kind == yamldoc.Scalar && n.Raw != "" && strings.HasPrefix(doc.text[from:], n.Raw):
+	case n.Kind == yamldoc.Scalar && n.Raw != "" && strings.HasPrefix(doc.Text[from:], n.Raw):
 		return from, from + len(n.Raw), nil
 	case n.FlowStyle && n.End.Line > 0:
-		return from, doc.offset(n.End) + 1, nil
+		return from, doc.Offset(n.End) + 1, nil
 	case n.Kind == yamldoc.Null && t.entry != nil:
-		from = doc.offset(t.entry.ColonPosition) + 1
-		line, _, _ := strings.Cut(doc.text[from:], "\n")
+		from = doc.Offset(t.entry.ColonPosition) + 1
+		line, _, _ := strings.Cut(doc.Text[from:], "\n")
 		for _, word := range []string{"~", "null", "Null", "NULL"} {
 			if strings.HasPrefix(strings.TrimLeft(line, " "), word) {
 				return from, from + strings.Index(line, word) + len(word), nil
@@ -119,10 +116,10 @@ func (doc *document) byteRange(t overrideSite) (from, to int, err error) {
 			break
 		}
 		if t.entry != nil {
-			from = doc.offset(t.entry.ColonPosition) + 1
+			from = doc.Offset(t.entry.ColonPosition) + 1
 		}
-		to = doc.offset(yamldoc.Position{Line: last + 1, Col: 1})
-		if to > 0 && to <= len(doc.text) && doc.text[to-1] == '\n' {
+		to = doc.Offset(yamldoc.Position{Line: last + 1, Col: 1})
+		if to > 0 && to <= len(doc.Text) && doc.Text[to-1] == '\n' {
 			to--
 		}
 		return from, to, nil
@@ -130,22 +127,22 @@ func (doc *document) byteRange(t overrideSite) (from, to int, err error) {
 	return 0, 0, fmt.Errorf("the value on line %d has no known end", n.At.Line)
 }
 
-// offset returns the byte offset of the position p in doc.text.
-func (doc *document) offset(p yamldoc.Position) int {
+// Offset returns the byte offset of the position p in doc.Text.
+func (doc *Document) Offset(p yamldoc.Position) int {
 	at := 0
 	for line := 1; line < p.Line; line++ {
-		i := strings.IndexByte(doc.text[at:], '\n')
+		i := strings.IndexByte(doc.Text[at:], '\n')
 		if i < 0 {
-			return len(doc.text)
+			return len(doc.Text)
 		}
 		at += i + 1
 	}
 	col := 1
-	for i, r := range doc.text[at:] {
+	for i, r := range doc.Text[at:] {
 		if col == p.Col || r == '\n' {
 			return at + i
 		}
 		col++
 	}
-	return len(doc.text)
+	return len(doc.Text)
 }
