@@ -174,7 +174,7 @@ func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 		n.sandbox.cluster = c
 	}
 	// Start the reaper, the process that cleans up after a crash, before creating the resources that it removes.
-	if c.reaper, err = startReaper(c.cfg.Exe, c.owner); err != nil {
+	if c.reaper, err = startReaper(c.cfg.Exe, c.cfg.Dir, c.owner); err != nil {
 		return fmt.Errorf("start reaper: %w", err)
 	}
 	if err := c.joinSupervisorGroup(); err != nil {

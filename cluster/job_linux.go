@@ -71,7 +71,7 @@ var dieWithJob = sync.OnceFunc(func() {
 	var successors []*reaper
 	activeReapers.Range(func(key, _ any) bool {
 		dead := key.(*reaper)
-		successor := &reaper{exe: dead.exe, owner: dead.owner}
+		successor := &reaper{exe: dead.exe, dir: dead.dir, owner: dead.owner}
 		_ = successor.start() // "brownout clean" finds what is left
 		successors = append(successors, successor)
 		return true

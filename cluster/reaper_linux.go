@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/internal/undo"
+	"brownout/internal/undo/outputdir"
 )
 
 // A reaper is a helper process that cleans up after the supervisor (the process that runs the cluster), even after kill
@@ -18,6 +19,7 @@ import (
 // the kernel does not remove on its own.
 type reaper struct {
 	exe   string
+	dir   string // the cluster's directory
 	owner undo.Owner
 
 	cmd     *exec.Cmd
@@ -26,8 +28,8 @@ type reaper struct {
 	exited  chan error
 }
 
-func startReaper(exe string, owner undo.Owner) (*reaper, error) {
-	r := &reaper{exe: exe, owner: owner, exited: make(chan error, 1)}
+func startReaper(exe, dir string, owner undo.Owner) (*reaper, error) {
+	r := &reaper{exe: exe, dir: dir, owner: owner, exited: make(chan error, 1)}
 	if err := r.start(); err != nil {
 		return nil, err
 	}
@@ -57,7 +59,7 @@ func (r *reaper) start() error {
 	r.cmd.ExtraFiles = []*os.File{pipeEnd, signalsEnd}
 	// Start a new session, so that the reaper survives a kill of the supervisor's process group.
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := r.cmd.Start(); err != nil {
+	if err := outputdir.StartWithDir(r.cmd, r.dir); err != nil {
 		pipe.Close()
 		signals.Close()
 		return err
@@ -100,6 +102,7 @@ func ReaperMain(args []string) int {
 	}
 	farewell, _ := io.ReadAll(os.NewFile(3, "supervisor"))
 	if hasSupervisorDied := len(farewell) == 0; hasSupervisorDied {
+		defer outputdir.ChownInheritedDir() // runs last, when the nodes are dead
 		defer undo.Revert(undo.Record{Kind: undo.KindCgroup, Name: supervisorGroupName(owner)})
 	}
 	// Ignore the error: most hosts have no AppArmor namespace to remove.

@@ -29,8 +29,8 @@ import (
 	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
-	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
+	"brownout/internal/undo/outputdir"
 )
 
 // StartOptions are the options of a long-running cluster.

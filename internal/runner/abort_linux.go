@@ -8,11 +8,10 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"brownout/cluster"
 	"brownout/internal/escape"
 	"brownout/internal/run"
-	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
+	"brownout/internal/undo/outputdir"
 )
 
 // abortedSubcommand is the subcommand with which [Abort] re-executes this program. Its arguments are run directories.
@@ -47,14 +46,4 @@ func abortedMain(dirs []string) int {
 		}
 	}
 	return ExitInterrupted
-}
-
-// reaperMain runs the reaper. If the supervisor was killed, it then gives the files of its runs to their recipient.
-func reaperMain(args []string) int {
-	supervisor := os.Getppid()
-	code := cluster.ReaperMain(args)
-	if code == 0 {
-		_, _ = outputdir.ChownAbandonedDirs(supervisor) // the reaper has no output
-	}
-	return code
 }

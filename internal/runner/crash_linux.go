@@ -16,8 +16,8 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 	"brownout/internal/sys/crash"
-	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
+	"brownout/internal/undo/outputdir"
 )
 
 // crashedSubcommand is the subcommand with which this program is re-executed after it has crashed. It has three

@@ -44,7 +44,7 @@ func RunHelperProcess(argv []string, parser livecluster.EntryParser) (code int, 
 	case "_init":
 		return cluster.InitMain(args), true
 	case "_reaper":
-		return reaperMain(args), true
+		return cluster.ReaperMain(args), true
 	case "_wire":
 		outliveJobSignals()
 		return wire.Main(args), true

@@ -10,7 +10,7 @@ import (
 
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
-	"brownout/internal/testbed/outputdir"
+	"brownout/internal/undo/outputdir"
 )
 
 // JudgeRecording copies the files of a run that took place on another host to o.Dir, judges them and writes the reports.

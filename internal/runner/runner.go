@@ -28,7 +28,7 @@ import (
 	"brownout/internal/seed"
 	"brownout/internal/session"
 	"brownout/internal/testbed"
-	"brownout/internal/testbed/outputdir"
+	"brownout/internal/undo/outputdir"
 	"brownout/internal/workload"
 )
 

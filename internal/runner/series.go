@@ -16,7 +16,7 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
-	"brownout/internal/testbed/outputdir"
+	"brownout/internal/undo/outputdir"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/run/owner"
-	"brownout/internal/testbed/outputdir"
+	"brownout/internal/undo/outputdir"
 )
 
 // MakeRunDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Once

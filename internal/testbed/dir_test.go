@@ -5,7 +5,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
-	"brownout/internal/testbed/outputdir"
+	"brownout/internal/undo/outputdir"
 )
 
 // The required free space must include one log segment for each shard of each node.

@@ -6,9 +6,7 @@ import (
 	"fmt"
 
 	"brownout/cmd/brownout/internal/console"
-	"brownout/internal/escape"
 	"brownout/internal/target/compose/image"
-	"brownout/internal/testbed/outputdir"
 	"brownout/internal/undo"
 )
 
@@ -29,7 +27,7 @@ func runClean(ctx context.Context, format string, dry, all bool) error {
 	if !dry {
 		removed, imageErr := removePartialImages()
 		found = append(found, removed...)
-		err = errors.Join(err, imageErr, chownAbandonedOutput(o))
+		err = errors.Join(err, imageErr)
 	}
 	if o.JSON {
 		return errors.Join(err, o.PrintJSON(found))
@@ -44,15 +42,6 @@ func runClean(ctx context.Context, format string, dry, all bool) error {
 		fmt.Fprintln(o.ErrOut, "nothing left behind on this host")
 	}
 	return nil
-}
-
-// chownAbandonedOutput gives the directories of killed runs to their recipients.
-func chownAbandonedOutput(o *console.Output) error {
-	dirs, err := outputdir.ChownAbandonedDirs(outputdir.AnyProcess)
-	for _, dir := range dirs {
-		fmt.Fprintln(o.ErrOut, "set the owner of the files in", escape.SingleLine(dir))
-	}
-	return err
 }
 
 // removePartialImages removes the container images that a killed run left half unpacked.

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/livecluster"
 	"brownout/internal/run"
 	"brownout/internal/runner"
-	"brownout/internal/testbed/outputdir"
+	"brownout/internal/undo/outputdir"
 	"brownout/scenarios"
 )
 

@@ -1,7 +1,7 @@
 // Package outputdir gives the files of a run's nodes to the recipient that package owner chooses.
 //
 // A directory is registered with [RegisterOutputDir] while it is empty. After the nodes have stopped, [ChownOutputDir]
-// changes the owner of all its contents. If the command is killed, ChownAbandonedDirs does that.
+// changes the owner of all its contents. If the command is killed, ChownInheritedDir does that.
 package outputdir
 
 import (
@@ -32,11 +32,10 @@ type outputDir struct {
 	root      *os.Root // stays the same directory, even if its path is made to refer to another one
 	recipient user
 	privacy   Privacy
-	claim     *os.File // tells [ChownAbandonedDirs] about the directory; may be nil
 }
 
 // registeredOutputDirs maps the absolute path of each registered directory to its *outputDir. The code that removes an
-// entry must close it.
+// entry must close its root.
 var registeredOutputDirs sync.Map
 
 // RegisterOutputDir declares that everything in dir is this command's output, so that [ChownOutputDir] later gives it
@@ -57,24 +56,15 @@ func RegisterOutputDir(dir string, privacy Privacy) error {
 	ForgetOutputDir(path)
 	uid, gid := owner.RecipientIn(dir)
 	d := &outputDir{root: root, recipient: user{uid, gid}, privacy: privacy}
-	d.claim = writeClaim(path, d)
 	registeredOutputDirs.Store(path, d)
 	return nil
-}
-
-func (d *outputDir) close() {
-	if d.claim != nil {
-		_ = os.Remove(d.claim.Name()) // another process of the command may have removed it
-		d.claim.Close()
-	}
-	d.root.Close()
 }
 
 // ForgetOutputDir reverts [RegisterOutputDir], for a directory whose contents stay as they are or are removed.
 func ForgetOutputDir(dir string) {
 	path, _ := filepath.Abs(dir) // if Abs fails here, it also failed in RegisterOutputDir
 	if d, ok := registeredOutputDirs.LoadAndDelete(path); ok {
-		d.(*outputDir).close()
+		d.(*outputDir).root.Close()
 	}
 }
 
@@ -98,7 +88,7 @@ func ChownOutputDir(dir string) error {
 	}
 
 	d := registered.(*outputDir)
-	defer d.close()
+	defer d.root.Close()
 	return d.chown()
 }
 

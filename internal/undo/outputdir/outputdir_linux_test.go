@@ -3,6 +3,7 @@ package outputdir
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -123,39 +124,25 @@ func TestWithoutSudoTheOwnerOfTheParentGetsTheOutput(t *testing.T) {
 	}
 }
 
-func TestOnlyAbandonedDirsAreChownedLater(t *testing.T) {
+func TestHelperChownsTheInheritedDirEvenIfItsPathWasReplaced(t *testing.T) {
+	if isHelper := os.Getenv(handoverEnvVar) != ""; isHelper {
+		failOnError(t, ChownInheritedDir())
+		return
+	}
+
 	needs.Host(t, needs.Root)
 	t.Setenv("SUDO_UID", "1001")
 	t.Setenv("SUDO_GID", "1001")
 	t.Chdir(t.TempDir())
-	defer func(prefix string) { claimPrefix = prefix }(claimPrefix)
-	claimPrefix = t.TempDir() + "/claim-"
+	makeRun(t, "run", Private)
+	defer ForgetOutputDir("run")
+	failOnError(t, os.Rename("run", "moved"), os.MkdirAll("run/nodes", 0o700))
 
-	for _, dir := range []string{"killed", "replaced", "alive"} {
-		makeRun(t, dir, Private)
-	}
-	defer ForgetOutputDir("alive")
-	if dirs, _ := ChownAbandonedDirs(AnyProcess); dirs != nil {
-		t.Fatalf("changed the directories of a living process: %v", dirs)
-	}
-	for _, dir := range []string{"killed", "replaced"} {
-		path, _ := filepath.Abs(dir)
-		d, _ := registeredOutputDirs.LoadAndDelete(path)
-		if d.(*outputDir).claim == nil {
-			t.Skip("the file system does not record creation times")
-		}
-		failOnError(t, d.(*outputDir).claim.Close(), d.(*outputDir).root.Close()) // as kill -9 does
-	}
-	failOnError(t, os.Rename("replaced", "moved"), os.MkdirAll("replaced/nodes", 0o700))
+	helper := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run", t.Name())
+	failOnError(t, StartWithDir(helper, "run"), helper.Wait())
 
-	_, err := ChownAbandonedDirs(AnyProcess)
-	failOnError(t, err)
-	checkOwnerAndMode(t, "killed/nodes/file", 1001, 0o600)
-	checkOwnerAndMode(t, "replaced/nodes", 0, 0o700)
-	checkOwnerAndMode(t, "alive/nodes/file", 1234, 0o600)
-	if left, _ := filepath.Glob(claimPrefix + "*"); len(left) != 1 {
-		t.Errorf("want only the living claim: %v", left)
-	}
+	checkOwnerAndMode(t, "moved/nodes/file", 1001, 0o600)
+	checkOwnerAndMode(t, "run/nodes", 0, 0o700)
 }
 
 func TestOnlyKnownLogsLoseTheirUnusedEnd(t *testing.T) {
