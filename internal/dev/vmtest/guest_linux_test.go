@@ -159,7 +159,9 @@ func (g guest) mustPass(command string, providers ...string) {
 // runScenarioPrefix is the start of a command that runs a scenario. Sampling stacks is slow under emulation.
 const runScenarioPrefix = "sudo ~/brownout run --no-stacks --out out "
 
-const demoWithNetemCommand = "sudo ~/brownout demo --no-stacks --out out " +
+// demoWithNetemCommand runs the demo in a systemd unit with a limit, so that its cgroups are not at the top.
+const demoWithNetemCommand = "sudo systemd-run --scope --property MemoryMax=2G " +
+	"~/brownout demo --no-stacks --out out " +
 	"--set 'timeline.faults[0].net.delay.provider=netem' --set 'timeline.faults[1].net.rate.provider=netem'"
 
 // inContainerPrefix is the start of a command that runs in a container.
