@@ -177,7 +177,7 @@ func (s stormHealSamples) describeRemains() (remains string, known bool) {
 	minBallast := int64(minBallastFraction * float64(s.Request.HeapBytes))
 
 	// The node's own GOGC and GOMEMLIMIT can cause frequent cycles or a growing heap, which then prove nothing.
-	hasOwnGOGC := s.Now.GOGC == s.Baseline.GOGC
+	hasOwnGOGC := s.Now.GOGC == s.Baseline.GOGC && s.Baseline.GOGC > 0 // A JVM reports 0.
 	collectsOften := hasOwnGOGC && (s.Baseline.GOGC < defaultGOGC || s.Baseline.HasMemoryLimit)
 	keepsGarbage := hasOwnGOGC && s.Baseline.GOGC > defaultGOGC
 

@@ -139,6 +139,7 @@ func TestNodesOwnGCSettingsAreNotTakenForAStorm(t *testing.T) {
 		{"garbage at GOGC=101", own(101, false, gcSample{GOGC: 101, RSS: 64 << 20}), yes("")},
 		{"the storm's GOGC remains", own(5, false, gcSample{GOGC: 10, Cycles: 50}), no("still 50 GC cycles")},
 		{"memory remains at GOGC=5", own(5, false, gcSample{GOGC: 5, RSS: 64 << 20}), no("RSS is still 64 MiB")},
+		{"cycles of a JVM", own(0, false, gcSample{Cycles: 50}), no("still 50 GC cycles")},
 	})
 }
 

@@ -91,11 +91,13 @@ func sampleGC(ctx context.Context, n *cluster.Node) (gcSample, error) {
 	l.ScanBytes = int64(m.Runtime.ScanBytes)
 	l.GOGC = m.Runtime.GOGC
 
-	var settings kvserver.Collector
-	if err := admin.NewClient(n).Call(ctx, http.MethodGet, "/collector", nil, &settings); err != nil {
-		return l, fmt.Errorf("read the GC settings of %s: %w", n.Name(), err)
+	if cluster.Serves(n.Target(), "/collector") { // A JVM has no such settings.
+		var settings kvserver.Collector
+		if err := admin.NewClient(n).Call(ctx, http.MethodGet, "/collector", nil, &settings); err != nil {
+			return l, fmt.Errorf("read the GC settings of %s: %w", n.Name(), err)
+		}
+		l.HasMemoryLimit = settings.MemoryBytes != math.MaxInt64
 	}
-	l.HasMemoryLimit = settings.MemoryBytes != math.MaxInt64
 
 	if l.CPUTime, err = n.Group().CPUUsage(); err != nil {
 		return l, err
