@@ -140,6 +140,8 @@ type Conflict struct {
 	More  int     // the number of further conflicts on the same key
 
 	Overtaken *Overtaken // set if an operation missed an acknowledged write
+	// MayBeStale is set if Label names a lost write, but stale reads can explain all losses of the history.
+	MayBeStale bool
 
 	Arrows []string     // one sentence for each ordering constraint; together the constraints form a cycle
 	Core   []history.Op // the counterexample: the operations in Ops and the writes that they read, in call order

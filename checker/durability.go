@@ -37,6 +37,10 @@ type DurabilityResult struct {
 	Unlisted     int    // the number of lost writes beyond the 50 000 that Lost lists
 	Why          string // the reason for an Unknown verdict
 
+	// MayBeStale counts the lost writes that only an audit read missed. No final read confirms their loss, usually
+	// because the key was overwritten, so the audit read may have been stale instead.
+	MayBeStale int
+
 	// Kept counts the acknowledged writes that were read back after a crash or a failover (by an audit read) or at the
 	// end of the run (by a final read). No read could have shown the loss of the other writes.
 	Kept int
@@ -55,8 +59,8 @@ type LostWrite struct {
 }
 
 // Durability returns the acknowledged writes that the reads of the phases "audit" (after a crash or a failover) and
-// "final" prove lost. It has no false positives. It cannot detect the loss of a write that is overwritten before such a
-// read.
+// "final" prove lost, unless such a read was stale; see [DurabilityResult.MayBeStale]. It cannot detect the loss of a
+// write that is overwritten before such a read.
 //
 // Suppose that such a read r returns a base write b followed by appended elements. An acknowledged write w that is not
 // part of this value, and that returned before r was called, must precede b. That is impossible if w was called after b
@@ -141,7 +145,7 @@ func (d *durabilityCheck) addAll(ctx context.Context, ops []history.Op) {
 }
 
 // dropWritesReadLater filters the writes that are missing from read r. Unless r is a final read, it removes the writes
-// that a later read returned, because r was merely stale for those writes.
+// that a later read returned, and the writes that those may have replaced, because r was merely stale for them.
 func dropWritesReadLater(r *op, lost []*op, ops []op, w *valueIndex) []*op {
 	if r.Phase == finalPhase || len(lost) == 0 {
 		return lost
@@ -154,7 +158,15 @@ func dropWritesReadLater(r *op, lost []*op, ops []op, w *valueIndex) []*op {
 			}
 		}
 	}
-	return slices.DeleteFunc(lost, func(x *op) bool { return x.Value != nil && found[*x.Value] })
+	wasReadLater := func(x *op) bool { return x.Value != nil && found[*x.Value] }
+
+	replacedUntil := int64(math.MinInt64)
+	for _, x := range lost {
+		if wasReadLater(x) && x.Kind != history.Append {
+			replacedUntil = max(replacedUntil, x.ret)
+		}
+	}
+	return slices.DeleteFunc(lost, func(x *op) bool { return wasReadLater(x) || x.Call <= replacedUntil })
 }
 
 // addLongKey checks a key that is too long to load into memory. It loads only the writes whose values the reads of the
@@ -209,20 +221,33 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 		reported := map[int64]bool{}
 		for i := range finals.ops {
 			lost, p, _ := findLostWrites(&finals.ops[i], all, w)
-			lost = dropWritesReadLater(&finals.ops[i], slices.DeleteFunc(lost, isSource), finals.ops, w)
+			lost = slices.DeleteFunc(dropWritesReadLater(&finals.ops[i], lost, finals.ops, w), isSource)
 			d.recordLosses(lost, &finals.ops[i], p, reported)
 		}
 	}
 }
 
-// recordLosses adds to the result the writes that read r proves lost, except those that are already in reported. p is
-// the parsed value that r found.
+// recordLosses adds to the result the writes that read r proves lost, except those that are already in reported. That
+// map's value is true once a final read has confirmed the loss. p is the parsed value that r found.
 func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reported map[int64]bool) {
 	for _, x := range lost {
 		// A store that allows stale reads may show an unacknowledged write before that write is durable.
-		if reported[x.ID] || (d.staleReadsAllowed && !x.completed()) {
+		if d.staleReadsAllowed && !x.completed() {
 			continue
 		}
+
+		wasConfirmed, wasReported := reported[x.ID]
+		reported[x.ID] = wasConfirmed || r.Phase == finalPhase
+		if !wasReported {
+			d.res.MayBeStale++
+		}
+		if reported[x.ID] && !wasConfirmed {
+			d.res.MayBeStale--
+		}
+		if wasReported {
+			continue
+		}
+
 		if d.lostAfterCrash == nil {
 			d.lostAfterCrash = map[int64]bool{}
 			d.lostKeys = map[string]bool{}
@@ -231,7 +256,6 @@ func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reporte
 		if r.Phase == history.Audit && len(d.lostAfterCrash) < maxListedLostWrites {
 			d.lostAfterCrash[x.ID] = true
 		}
-		reported[x.ID] = true
 		d.longestWait = max(d.longestWait, payload.WaitOf(r.Op))
 		if !x.completed() { // the write counts as acknowledged because a read returned it
 			d.res.Acknowledged++

@@ -58,6 +58,14 @@ func TestLostWriteIsFoundInShortAndLongHistories(t *testing.T) {
 		{"only an audit read and no writes", h().get("-", 4, 5).inAuditPhase(), "ok []"},
 		{"unwritten audit value", final(two().get("z", 4, 5).inAuditPhase(), "b"), "ok []"},
 		{"audit read is only stale", final(two().get("a", 4, 5).inAuditPhase(), "b"), "ok []"},
+		{"audit read is stale by two writes", final(two().put("c", 4, 5).get("a", 6, 7).inAuditPhase(), "c"), "ok []"},
+		{"only the older write turns up", final(two().put("c", 4, 5).get("a", 6, 7).inAuditPhase(), "b"), "lost [3]"},
+		{"concurrent write turns up", final(two().put("c", 3, 5).get("a", 6, 7).inAuditPhase(), "b"), "ok []"},
+		{
+			"an append that turns up replaces nothing",
+			final(two().append("+c", 4, 5).get("a", 6, 7).inAuditPhase().get("a+c", 8, 9).inAuditPhase().put("d", 10, 11), "d"),
+			"lost [2]",
+		},
 		{
 			"write is read as the audit read returns",
 			final(two().get("a", 4, 5).inAuditPhase().get("b", 5, 6).inAuditPhase().put("c", 7, 8), "c"), "lost [2]",
@@ -105,6 +113,25 @@ func TestLostWriteIsFoundInShortAndLongHistories(t *testing.T) {
 		}
 		if got := lossSummary(longKeyDurability(t, tt.hist)); got != tt.want {
 			t.Errorf("%s, as a long key: %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestLossThatNoFinalReadConfirmsIsCalledLostOrStale(t *testing.T) {
+	missed := func() *testHistory {
+		return newTestHistory().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).get("a", 6, 7).inAuditPhase()
+	}
+	for _, tt := range []struct {
+		hist *testHistory
+		want string
+	}{
+		{missed().get("a", 20, 21).inFinalPhase().get("a", 22, 23), "2 of 3 acknowledged writes lost: lost acknowledged"},
+		{missed().put("d", 8, 9).get("d", 20, 21), "2 of 4 acknowledged writes lost or stale: lost or stale write"},
+		{missed().put("d", 8, 9).put("e", 10, 11).get("d", 20, 21), "lost or stale (at least 1 lost): lost acknowledged"},
+	} {
+		found, err := newKeyValueWithOps(t, tt.hist.inFinalPhase()).Findings(t.Context(), Options{})
+		if err != nil || !strings.Contains(found[0].Why, tt.want) {
+			t.Errorf("%v, %v; want %q", found, err, tt.want)
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package checker
 
-import "fmt"
+import (
+	"fmt"
+
+	"brownout/internal/history"
+)
 
 // durabilityFinding returns the finding [Durable]. If the run had a crash, only writes from before the crash count as
 // evidence.
@@ -20,7 +24,7 @@ func (k *KeyValue) durabilityFinding(d DurabilityResult) Finding {
 	switch d.Verdict {
 	case Lost:
 		f.Verdict = Illegal
-		f.Why = fmt.Sprintf("%d acknowledged writes lost: %s", len(d.Lost)+d.Unlisted, d.Lost[0].Text)
+		f.Why = fmt.Sprintf("%d acknowledged writes %s: %s", len(d.Lost)+d.Unlisted, d.describeLosses(), d.Lost[0].Text)
 		first := d.Lost[0]
 		f.Conflicts = []Conflict{{Key: first.Key, Label: "lost write", Ops: []int64{first.Op}, Text: first.Text}}
 	case Unknown:
@@ -35,4 +39,8 @@ func (k *KeyValue) durabilityFinding(d DurabilityResult) Finding {
 		f.Why = f.WithNote(fmt.Sprintf("%d acknowledged writes kept", d.Kept))
 	}
 	return f.RequireEvidence(missing)
+}
+
+func (d DurabilityResult) describeLosses() string {
+	return history.DescribeLosses(len(d.Lost)+d.Unlisted, d.MayBeStale)
 }

@@ -160,5 +160,8 @@ func (d *durabilityCheck) relabelConflicts(conflicts []Conflict) {
 		case c.Label == labelLostAppend:
 			c.Label = labelMissingAppend
 		}
+
+		namesLoss := c.Label == labelLostWrite || c.Label == labelLostAppend
+		c.MayBeStale = namesLoss && d.hasDurabilityReads && d.res.MayBeStale == len(d.res.Lost)+d.res.Unlisted
 	}
 }

@@ -126,3 +126,11 @@ func (f *conflictFinder) hasPartWrittenAfter(p parsedValue, x *op) bool {
 		return only && f.ops[i].Call > x.ret
 	})
 }
+
+// title returns the conflict's label as a message prints it.
+func (c *Conflict) title() string {
+	if c.MayBeStale {
+		return "lost or stale write"
+	}
+	return c.Label
+}

@@ -78,10 +78,11 @@ func (e *readEvidence) linearizableFinding(c Result, d DurabilityResult) Finding
 	case Illegal:
 		f.Why = "not linearizable"
 		if len(d.Lost) > 1 { // report the total, because the conflict below describes only one key
-			f.Why += fmt.Sprintf(", %d of %d acknowledged writes lost", len(d.Lost)+d.Unlisted, d.Acknowledged)
+			f.Why += fmt.Sprintf(", %d of %d acknowledged writes %s", len(d.Lost)+d.Unlisted, d.Acknowledged,
+				d.describeLosses())
 		}
 		if len(c.Conflicts) > 0 {
-			f.Why += fmt.Sprintf(": %s: %s", c.Conflicts[0].Label, c.Conflicts[0].Summary())
+			f.Why += fmt.Sprintf(": %s: %s", c.Conflicts[0].title(), c.Conflicts[0].Summary())
 		}
 	case Unknown:
 		f.Why = "linearizability undecided: " + c.Why

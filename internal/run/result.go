@@ -457,6 +457,8 @@ type Conflict struct {
 	Brief string `json:"brief,omitempty"`
 
 	Overtaken *Overtaken `json:"overtaken,omitempty"` // set if an operation missed an acknowledged write
+	// MayBeStale is set if Label names a lost write, but stale reads can explain all losses of the history.
+	MayBeStale bool `json:"may_be_stale,omitempty"`
 
 	At      int64 `json:"at_ns"`             // earliest time at which the conflict was detectable
 	Untimed bool  `json:"untimed,omitempty"` // the history file has no timestamps, so line numbers serve as times
@@ -475,6 +477,17 @@ type Conflict struct {
 	Anomaly string `json:"anomaly,omitempty"` // formal name of an isolation anomaly, such as G2-item
 	// Cycle holds one dependency for each element of Steps, if the steps form a cycle of transactions.
 	Cycle []Dependency `json:"cycle,omitempty"`
+}
+
+// LostOrStaleWrite is the title of a conflict with [Conflict.MayBeStale].
+const LostOrStaleWrite = "lost or stale write"
+
+// Title returns the conflict's label as reports print it.
+func (c Conflict) Title() string {
+	if c.MayBeStale {
+		return LostOrStaleWrite
+	}
+	return c.Label
 }
 
 // Overtaken describes a stale operation. Write had been acknowledged before Op was called, but Op did not see it. Both
@@ -509,6 +522,8 @@ type Durability struct {
 	Lost []LostWrite `json:"lost"`
 	// Unlisted is the number of lost writes that Lost omits, because Lost lists at most 50 000.
 	Unlisted int `json:"unlisted,omitempty"`
+	// MayBeStale counts the lost writes whose loss no final read confirms, so that a stale read can explain them too.
+	MayBeStale int `json:"may_be_stale,omitempty"`
 	// Losses groups the workload's writes in Lost by the node that acknowledged them, the largest group first.
 	Losses   []Loss   `json:"losses,omitempty"`
 	Evidence Evidence `json:"evidence,omitzero"`

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -69,7 +70,7 @@ func (e *evaluation) evalLinearizable() {
 	case c.Verdict == "illegal":
 		texts := make([]string, 0, len(c.Violations))
 		for _, v := range c.Violations {
-			texts = append(texts, fmt.Sprintf("%s of %s", v.Label, v.Key))
+			texts = append(texts, fmt.Sprintf("%s of %s", v.Title(), v.Key))
 		}
 		e.setVerdict(run.Fail, "not linearizable: %s", summarizeFindings(texts, c.Conflicts, "see consistency"))
 	case c.Verdict == run.NotChecked:
@@ -91,7 +92,8 @@ func (e *evaluation) evalDurable() {
 			texts = append(texts, l.Text)
 		}
 		lost := len(d.Lost) + d.Unlisted
-		e.result.Brief = fmt.Sprintf("%d of %d acknowledged writes are lost", lost, d.Acknowledged)
+		e.result.Brief = fmt.Sprintf("%d of %d acknowledged writes are %s", lost, d.Acknowledged,
+			history.DescribeLosses(lost, d.MayBeStale))
 		e.setVerdict(run.Fail, "%s: %s", e.result.Brief, summarizeFindings(texts, lost, "see durability"))
 	case d.Verdict == run.NotChecked:
 		e.setInconclusive(run.NothingObserved, "%s", d.Why)

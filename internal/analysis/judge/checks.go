@@ -153,6 +153,7 @@ func convertDurability(d checker.DurabilityResult) run.Durability {
 	out := run.Durability{Verdict: string(d.Verdict), Acknowledged: d.Acknowledged, Lost: []run.LostWrite{}, Why: d.Why}
 	out.Kept = d.Kept
 	out.Unlisted = d.Unlisted
+	out.MayBeStale = d.MayBeStale
 	for _, l := range d.Lost {
 		out.Lost = append(out.Lost, run.LostWrite{Op: l.Op, Key: l.Key, Text: l.Text})
 	}

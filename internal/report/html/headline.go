@@ -15,6 +15,7 @@ var anomalyTexts = map[string]string{
 	"stale read":                  "a read returned an old value after a newer one was acknowledged",
 	"non-monotonic read":          "a read returned an old value after a newer one was read",
 	"lost acknowledged write":     "an acknowledged write was lost",
+	run.LostOrStaleWrite:          "an acknowledged write was lost, or a read was stale",
 	"missing append":              "a read lacks an acknowledged append",
 	"lost append":                 "an acknowledged append was lost",
 	"lost update":                 "two updates applied to the same old value, so one was lost",
@@ -91,7 +92,7 @@ func headline(r run.Result) string {
 		return "All expectations were met."
 	case run.Violation:
 		if v := r.Consistency.Violations; len(v) > 0 {
-			anomaly := cmp.Or(anomalyTexts[v[0].Label], v[0].Label)
+			anomaly := cmp.Or(anomalyTexts[v[0].Title()], v[0].Label)
 			if g := r.Guarantee; g != nil && g.Verdict == run.GuaranteeNotPromised {
 				return "The history is not linearizable: " + anomaly + "."
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/historyformat"
+	"brownout/internal/history"
 	hist "brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -74,7 +75,10 @@ func describeStaleRead(v run.Conflict) string {
 
 // DescribeLostWriteCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
 func DescribeLostWriteCount(d run.Durability) string {
-	count := fmt.Sprintf("%d of %s lost", len(d.Lost)+d.Unlisted, quantity.Plural(d.Acknowledged, "acknowledged write"))
+	missing := len(d.Lost) + d.Unlisted
+	count := fmt.Sprintf("%d of %s %s", missing, quantity.Plural(d.Acknowledged, "acknowledged write"),
+		history.DescribeLosses(missing, d.MayBeStale))
+
 	keys := map[string]bool{}
 	for _, l := range d.Lost {
 		keys[l.Key] = true

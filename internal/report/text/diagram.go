@@ -42,7 +42,7 @@ type DiagramBar struct {
 // NewDiagram lays out a violation. If it returns an error, the diagram is usable but has no timeline.
 func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Terminology) (Diagram, error) {
 	d := Diagram{
-		Heading: joinNonEmpty(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(DescribeViolation(v), v.Key+": "),
+		Heading: joinNonEmpty(": ", v.Key, v.Title()), Sentence: strings.TrimPrefix(DescribeViolation(v), v.Key+": "),
 		Proof: slices.Concat([]string{v.Text}, v.Arrows, v.Context), Again: v.Again, Cycle: newCycle(v),
 	}
 	if d.Cycle != nil {

@@ -58,7 +58,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	}
 	var conflicts []string
 	for _, v := range r.Consistency.Violations {
-		conflicts = append(conflicts, v.Label+": "+v.Text)
+		conflicts = append(conflicts, v.Title()+": "+v.Text)
 	}
 	var lost []string
 	for _, l := range r.Durability.Lost {

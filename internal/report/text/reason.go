@@ -60,7 +60,7 @@ func describeFirstViolation(r run.Result, check string) string {
 	linearizable := run.Check{Name: run.LinearizableCheck, Violations: r.Consistency.Violations}
 	for _, c := range append([]run.Check{linearizable}, r.Checks...) {
 		if c.Name == check && len(c.Violations) > 0 {
-			return c.Violations[0].Label + ": " + DescribeViolation(c.Violations[0])
+			return c.Violations[0].Title() + ": " + DescribeViolation(c.Violations[0])
 		}
 	}
 	return ""

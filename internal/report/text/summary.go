@@ -69,7 +69,7 @@ func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 	numbers += c.FollowerReads.Suffix()
 	item("linearizable", c.Verdict, formatCheckDetails(c.Verdict, numbers, c.Why))
 	for _, v := range c.Violations {
-		b.printf("  - %s: %s\n", v.Label, v.Text)
+		b.printf("  - %s: %s\n", v.Title(), v.Text)
 	}
 	item("durable", d.Verdict, describeDurability(d))
 	for _, l := range d.Lost {

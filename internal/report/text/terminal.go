@@ -180,7 +180,7 @@ func HistoryReason(c run.Consistency) string {
 	case c.Verdict == "ok" && c.Engine == "" && passed != nil:
 		return strings.Join(passed, ", ")
 	case len(c.Violations) > 0:
-		return "not linearizable: " + c.Violations[0].Label + withLabel(" on ", c.Violations[0].Key)
+		return "not linearizable: " + c.Violations[0].Title() + withLabel(" on ", c.Violations[0].Key)
 	case c.Verdict == "ok":
 		return "linearizable (" + quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key") + ")"
 	}

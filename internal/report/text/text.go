@@ -232,7 +232,7 @@ func printConsistency(b *printer, c run.Consistency) {
 	}
 	printed := map[string]bool{}
 	for _, v := range listed {
-		b.printf("      %s: %s\n", v.Label, v.Text)
+		b.printf("      %s: %s\n", v.Title(), v.Text)
 		for _, line := range v.Context {
 			if !printed[line] {
 				b.printf("        %s\n", line)

@@ -196,7 +196,7 @@ func drawTimeline(v *run.Conflict, ops []hist.Op, faults []run.Fault, terms hist
 	}
 	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+
 		"\n",
-		escape.HTML(strings.TrimSuffix(v.Label+" on "+v.Key, " on ")))
+		escape.HTML(strings.TrimSuffix(v.Title()+" on "+v.Key, " on ")))
 	y := rowHeight
 	for _, f := range shown {
 		fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#fbe3e0"><title>%s</title></rect>`+"\n",
