@@ -140,7 +140,7 @@ type Cluster struct {
 }
 
 // A LeaderOf is a function that asks the given node which node is the leader. It returns "" if the node knows no
-// leader.
+// leader. Its error matches [ErrNoResponse] if the node may only be slow.
 type LeaderOf func(ctx context.Context, node string) (leader string, err error)
 
 // A Dialer creates clients.

@@ -14,6 +14,8 @@ const leaderQueryTimeout = 3 * time.Second
 type leaderReply struct {
 	Leader string `json:"leader,omitempty"`
 	Error  string `json:"error,omitempty"`
+	// NoResponse is set if the error matches [ErrNoResponse].
+	NoResponse bool `json:"no_response,omitempty"`
 }
 
 // SetLeaderLookup makes the supervisor query nodes for the leader on behalf of the clients; see [Cluster.LeaderOf]. It
@@ -37,6 +39,7 @@ func (g *Generator) answerLeaderQuery(leaderOf LeaderOf, node string, queryID in
 	var err error
 	if a.Leader, err = leaderOf(ctx, node); err != nil {
 		a.Error = err.Error()
+		a.NoResponse = errors.Is(err, ErrNoResponse)
 	}
 	// An error means that the generator has already exited.
 	_, _, _ = g.send(controlCall{Verb: "role", QueryID: queryID, Role: &a})
@@ -64,6 +67,9 @@ func (s *service) leaderOf(ctx context.Context, node string) (string, error) {
 	s.send(controlReply{LeaderQueryNode: node, QueryID: id})
 	select {
 	case a := <-reply:
+		if a.NoResponse {
+			return "", MarkError(errors.New(a.Error), ErrNoResponse)
+		}
 		if a.Error != "" {
 			return "", errors.New(a.Error)
 		}

@@ -381,6 +381,12 @@ func (c *Client) open(ctx context.Context, addr string, deadline time.Time) erro
 	if c.opener == nil || c.opener.IsOpen(addr) {
 		return nil
 	}
+
+	if c.discovery != nil && c.followsLeader {
+		var cancel context.CancelFunc
+		ctx, cancel = c.discovery.connectContext(ctx, addr)
+		defer cancel()
+	}
 	return c.shared.open(ctx, c.opener, addr, deadline)
 }
 

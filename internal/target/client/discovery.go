@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,10 +48,13 @@ type leaderDiscovery struct {
 	polling    bool            // the poll goroutine is running
 	wakeups    []chan struct{} // one per shard; closed and replaced to wake the waiting clients
 	noRoles    bool            // no node reports roles
+
+	incumbents []incumbent // by shard
+	pollUntil  time.Time   // see [leaderDiscovery.useIncumbent]
 }
 
 // A suspectLeader is a leader that failed to serve a request. The client uses the node again only after the node has
-// claimed to lead its shard, in a reply that arrived after suspectedAt.
+// claimed to lead its shard, in a reply that arrived after suspectedAt, or if it is still the [incumbent].
 type suspectLeader struct {
 	addr        string
 	suspectedAt time.Time
@@ -72,6 +76,8 @@ type nodeStatus struct {
 	queriedAt   time.Time // when the query that produced this reply was sent
 	repliedAt   time.Time // when the reply arrived; zero before the first reply
 	lastQueryAt time.Time // when the latest query was sent
+
+	unansweredSince time.Time // when the first query after the node's latest answer was sent; zero if none was
 }
 
 // reportedLeader returns the address that the node named as the shard's leader, or "" if it named none.
@@ -96,6 +102,7 @@ func newLeaderDiscovery(to workload.Cluster, ask leaderQueryFunc) *leaderDiscove
 	}
 	for range max(1, to.Shards) {
 		d.wakeups = append(d.wakeups, make(chan struct{}))
+		d.incumbents = append(d.incumbents, incumbent{})
 	}
 	return d
 }
@@ -105,8 +112,8 @@ func (d *leaderDiscovery) close() {
 	d.wg.Wait()
 }
 
-// findLeader waits until a node claims to lead a shard, and returns its address. It returns [ErrNoRoles] if the store
-// has no leaders, so that any node can be used.
+// findLeader waits until a node claims to lead a shard, and returns its address, or that of an [incumbent] that is slow
+// to answer. It returns [ErrNoRoles] if the store has no leaders, so that any node can be used.
 func (d *leaderDiscovery) findLeader(
 	ctx context.Context, deadline time.Time, shard int, failed suspectLeader,
 ) (string, error) {
@@ -127,16 +134,27 @@ func (d *leaderDiscovery) findLeader(
 		if ctx.Err() != nil {
 			return "", d.noLeaderError()
 		}
-		found := d.wakeups[shard]
-		d.numWaiting++
+
 		d.queryAll(queryInterval)
 		if !d.polling {
 			d.polling = true
 			d.wg.Go(d.poll)
 		}
+
+		var claimIsOverdue <-chan time.Time
+		if wait, hasIncumbent := d.timeUntilIncumbentIsUsed(shard); hasIncumbent {
+			if wait <= 0 {
+				return d.useIncumbent(shard, deadline), nil
+			}
+			claimIsOverdue = time.After(wait)
+		}
+
+		found := d.wakeups[shard]
+		d.numWaiting++
 		d.mu.Unlock()
 		select {
 		case <-found:
+		case <-claimIsOverdue:
 		case <-ctx.Done():
 		}
 		d.mu.Lock()
@@ -221,9 +239,9 @@ func (d *leaderDiscovery) noLeaderError() error {
 		}
 	}
 	if views == nil {
-		return errors.New("no node is the leader")
+		return errors.New("not sent: no node is the leader")
 	}
-	return fmt.Errorf("no node is the leader (%s)", strings.Join(views, "; "))
+	return fmt.Errorf("not sent: no node is the leader (%s)", strings.Join(views, "; "))
 }
 
 // isDeposed reports whether a client must stop using a node as the leader. That is the case if the node has reported
@@ -293,7 +311,7 @@ func (d *leaderDiscovery) poll() {
 			return
 		}
 		d.mu.Lock()
-		more = d.numWaiting > 0
+		more = d.numWaiting > 0 || d.awaitsConfirmation()
 		if more {
 			d.queryAll(d.pollInterval / 2) // Use half the interval, because ticks are not evenly spaced.
 		}
@@ -313,6 +331,7 @@ func (d *leaderDiscovery) queryAll(interval time.Duration) {
 			continue
 		}
 		v.lastQueryAt = now
+		v.unansweredSince = cmp.Or(v.unansweredSince, now)
 		d.wg.Go(func() {
 			ctx, cancel := context.WithTimeout(d.ctx, queryTimeout)
 			defer cancel()
@@ -334,6 +353,8 @@ func (d *leaderDiscovery) recordReply(v *nodeStatus, queriedAt time.Time, leader
 	v.err = err
 	v.queriedAt = queriedAt
 	v.repliedAt = time.Now()
+	d.updateIncumbents(v)
+
 	if d.allAnswered() {
 		someHaveRoles := false
 		someLackRoles := false

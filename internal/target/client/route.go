@@ -119,6 +119,12 @@ func (c *Client) updateRouting(shard int, addr string, sent time.Time, req histo
 		at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
 		c.homeIndex = (at + 1) % len(c.endpoints)
 	}
+
+	gotNoReply := a.timedOut || isSilence(a.Err)
+	wasRejected := a.Result == Redirected || ((a.Result == NotApplied || a.Broken) && !gotNoReply)
+	if d != nil && wasRejected {
+		d.noteRefusal(shard, addr)
+	}
 	if d != nil && a.Broken {
 		d.markUnreachable(c.suspectLeaders[shard], a.Err)
 	}

@@ -23,6 +23,7 @@ type store struct {
 	down              map[string]bool // nodes that refuse connections
 	unresponsive      map[string]bool // nodes that never reply to the requests that they receive while listed here
 	slow              bool            // if set, leader queries take 100 ms and operations never get a reply
+	ignoresQueries    bool            // if set, the leader never answers a leader query
 	hungOps           int             // number of operations that got no reply from a slow or partitioned leader
 	restarts          map[string]int  // number of restarts of each node; a restart closes the node's connections
 	followerOps       int             // number of operations that followers received
@@ -62,6 +63,10 @@ func (s *store) contact(ctx context.Context, addr string, count *int) error {
 func (s *store) leaderOf(ctx context.Context, node string) (leader string, err error) {
 	if err := s.contact(ctx, node, &s.leaderQueries); err != nil {
 		return "", err
+	}
+	if s.ignoresQueries && node == s.leader {
+		<-ctx.Done()
+		return "", ctx.Err()
 	}
 	if s.slow {
 		time.Sleep(100 * time.Millisecond)
@@ -213,7 +218,7 @@ func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
 	})
 }
 
-// After one request to the leader has timed out, all clients must reach the next leader soon after it is up.
+// After a request to the leader has timed out, the idle clients must reach the next leader soon after it is up.
 func TestClientsRecoverFromUnresponsiveLeader(t *testing.T) {
 	for _, next := range []string{"n1", "n3"} { // The leader either restarts or is replaced.
 		forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
@@ -225,15 +230,52 @@ func TestClientsRecoverFromUnresponsiveLeader(t *testing.T) {
 			}
 			const outage = 400 * time.Millisecond
 			time.AfterFunc(outage, func() { s.withLock(func() { s.leader, s.unresponsive[next] = next, false }) })
-			began := time.Now()
-			doOnAll(clients[:1], history.Put)
-			got := doOnAll(clients, history.Put) // The idle clients must not try the dead connection.
-			if took := time.Since(began); got["ok "+next] != len(clients) ||
-				took > outage+queryOverlapDelay+queryInterval {
-				t.Errorf("%v after %v, want all at %s soon after %v", got, took, next, outage)
+
+			var stillWaiting sync.WaitGroup
+			defer stillWaiting.Wait()
+			stillWaiting.Go(func() { doOnAll(clients[:1], history.Put) })
+
+			time.Sleep(outage + queryOverlapDelay + queryInterval)
+			if got := doOnAll(clients[1:], history.Put); got["ok "+next] != len(clients[1:]) {
+				t.Errorf("%v, want all at %s", got, next)
 			}
 		})
 	}
+}
+
+func TestRequestThatCannotConnectToTheLeaderGoesToItsSuccessor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeStore("n1")
+		clients := s.dial(t, "client", "leader", 10)
+		s.unresponsive["n1"] = true
+		s.restarts["n1"]++
+		time.Sleep(time.Second)
+
+		const outage = 400 * time.Millisecond
+		time.AfterFunc(outage, func() { s.withLock(func() { s.leader = "n3" }) })
+		began := time.Now()
+		got := doOnAll(clients, history.Put)
+		if took := time.Since(began); got["ok n3"] != len(clients) || took > outage+queryInterval+minBackoff {
+			t.Errorf("%v after %v, want all at n3 soon after %v", got, took, outage)
+		}
+	})
+}
+
+func TestLeaderThatAnswersNoQueryStillGetsEveryRequest(t *testing.T) {
+	forEachLeaderSource(t, func(t *testing.T, leaderSource string) {
+		s := newFakeStore("n1")
+		clients := s.dial(t, leaderSource, "leader", 10)
+		s.slow = true
+		s.ignoresQueries = true
+
+		const rounds = 8 // longer than queryTimeout
+		for range rounds {
+			doOnAll(clients, history.Put)
+		}
+		if s.hungOps != rounds*len(clients) {
+			t.Errorf("the leader got %d of %d operations", s.hungOps, rounds*len(clients))
+		}
+	})
 }
 
 func TestClientsKeepSendingToSlowLeader(t *testing.T) {

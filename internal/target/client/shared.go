@@ -63,6 +63,9 @@ func (s *sharedState) open(ctx context.Context, c Opener, addr string, deadline 
 	if errors.Is(err, workload.ErrConnectionLimit) {
 		return err // the node is up, and may have room for the next client
 	}
+	if err != nil && workload.Cancellable(ctx) && errors.Is(ctx.Err(), context.Canceled) {
+		return err // the client gave up, which says nothing about the node
+	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
