@@ -1,8 +1,10 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"brownout/internal/history"
@@ -25,7 +27,8 @@ func (c *caller) send(a *attempt) {
 		if !a.alreadySent && c.audit.needsRead(a.req.Kind, a.req.Key) {
 			began := c.clock.Now()
 			if rep, ok := c.auditKey(a, until); !ok {
-				c.end(a, history.Reply{Outcome: history.Fail, Node: rep.Node, Err: rep.Err})
+				err := fmt.Errorf("not sent: the audit read failed: %w", cmp.Or(rep.Err, ErrNoResponse))
+				c.end(a, history.Reply{Outcome: history.Fail, Node: rep.Node, Err: err})
 				return
 			}
 			readTime += c.clock.Now() - began

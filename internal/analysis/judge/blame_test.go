@@ -227,11 +227,11 @@ func TestPassingRunWarnsAboutRefusedWrites(t *testing.T) {
 		{"only the last few writes are refused", 11900 * ms, 12 * s, ""},
 		{
 			"writes are refused from 9s to the end", 9 * s, 12 * s,
-			"the store refused 100 of the 100 writes (100 %) from 9.02s to the end of the load: space exceeded",
+			"100 of the 100 writes (100 %) from 9.02s to the end of the load were not acknowledged: space exceeded",
 		},
 		{
 			"writes are refused for most of the run", 1500 * ms, 9 * s,
-			"the store refused 250 of the 400 writes (62 %) of the run: space exceeded",
+			"250 of the 400 writes (62 %) of the run were not acknowledged: space exceeded",
 		},
 	} {
 		st := newHealthyRun()

@@ -341,7 +341,7 @@ func TestProblemsThatDoNotDecideTheVerdictAreReportedAsWarnings(t *testing.T) {
 		{
 			"refused writes",
 			[]judgementEdit{refusals},
-			warning("the store refused 10 of the 10 writes (100 %) of the run: read only"),
+			warning("10 of the 10 writes (100 %) of the run were not acknowledged: read only"),
 		},
 		{"refused HTTP requests", []judgementEdit{refusals, http}, details{}},
 		{"notes", []judgementEdit{

@@ -180,7 +180,7 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 		sends += p.Ops["all"].ResentSends
 	}
 	if resent > 0 {
-		s.printLine("  ", fmt.Sprintf("%s refused and retried (%d attempts); latency includes retries",
+		s.printLine("  ", fmt.Sprintf("%s retried after an error (%d attempts); latency includes that",
 			quantity.Plural(int(resent), "request"), sends), rows)
 	}
 	if requests := formatP99ByRequest(s.result); requests != "" {

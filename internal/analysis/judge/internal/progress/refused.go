@@ -76,16 +76,14 @@ func RefusedWritesWarning(rec *record.Record) string {
 			tally.Add(o)
 		}
 	}
-	verb := "refused"
+
+	// Only the error says whether the store refused the writes. Some may have timed out, or were never sent.
 	errorText := ""
 	if errs := tally.MostCommon(); len(errs) > 0 {
 		errorText = fmt.Sprintf(": %.200s", run.FirstLine(errs[0].Text))
-		if errs[0].Outcome != string(history.Fail) {
-			verb = "did not acknowledge"
-		}
 	}
-	return fmt.Sprintf("the store %s %d of the %d writes (%d %%) %s%s",
-		verb, failed, writes, 100*failed/writes, when, errorText)
+	return fmt.Sprintf("%d of the %d writes (%d %%) %s were not acknowledged%s",
+		failed, writes, 100*failed/writes, when, errorText)
 }
 
 // failedDuringRequestFault reports whether a fault on requests may have failed an operation that the store never saw.

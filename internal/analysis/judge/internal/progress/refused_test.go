@@ -37,27 +37,27 @@ func opsFromPattern(pattern string) (ops []history.Op) {
 
 func TestWarnsIfMostWritesFailedOverallOrUntilTheEnd(t *testing.T) {
 	n := strings.Repeat
-	const allTen = "the store refused 10 of the 10 writes (100 %) "
+	const allTen = "10 of the 10 writes (100 %) "
 	for _, tt := range []struct{ name, pattern, want string }{
 		{"too few writes", n("x", 9), ""},
-		{"all writes fail", n("x", 10), allTen + "of the run: read-only"},
-		{"other operations do not count", "rcue" + n("x", 10) + "rcue", allTen + "of the run: read-only"},
+		{"all writes fail", n("x", 10), allTen + "of the run were not acknowledged: read-only"},
+		{"other operations do not count", "rcue" + n("x", 10) + "rcue", allTen + "of the run were not acknowledged: read-only"},
 		{"half of the writes fail", n("x.", 5), ""},
-		{"most writes fail", n("x.", 5) + "x", "the store refused 6 of the 11 writes (54 %) of the run: read-only"},
+		{"most writes fail", n("x.", 5) + "x", "6 of the 11 writes (54 %) of the run were not acknowledged: read-only"},
 		{
 			"writes time out", n("t", 10),
-			"the store did not acknowledge 10 of the 10 writes (100 %) of the run: timeout",
+			"10 of the 10 writes (100 %) of the run were not acknowledged: timeout",
 		},
-		{"the last ten fail", n(".", 20) + n("x", 10), allTen + "from 20s to the end of the load: read-only"},
+		{"the last ten fail", n(".", 20) + n("x", 10), allTen + "from 20s to the end of the load were not acknowledged: read-only"},
 		{"the last nine fail", n(".", 20) + n("x", 9), ""},
 		{
 			"an isolated failure is not the onset", n(".", 18) + "t." + n("x", 10),
-			allTen + "from 20s to the end of the load: read-only",
+			allTen + "from 20s to the end of the load were not acknowledged: read-only",
 		},
 		{"half of the last ten succeed again", n(".", 20) + n("x", 15) + n(".", 5), ""},
 		{
 			"fewer of the last ten succeed again", n(".", 20) + n("x", 16) + n(".", 4),
-			"the store refused 16 of the 20 writes (80 %) from 20s to the end of the load: read-only",
+			"16 of the 20 writes (80 %) from 20s to the end of the load were not acknowledged: read-only",
 		},
 	} {
 		judgetest.AssertEqual(t, tt.name,
@@ -71,7 +71,7 @@ func TestRefusedWritesAreReportedWithoutAnErrorText(t *testing.T) {
 		ops[i].Error = ""
 	}
 	judgetest.AssertEqual(t, "warning", RefusedWritesWarning(judgetest.RecordEndingAt(60*s, ops...)),
-		"the store refused 10 of the 10 writes (100 %) of the run")
+		"10 of the 10 writes (100 %) of the run were not acknowledged")
 }
 
 func TestWritesThatFailDuringARequestFaultAreNotTheStoresRefusals(t *testing.T) {
