@@ -23,6 +23,7 @@ type leaderState struct {
 
 	lastLeader     string // like leader, but kept while there is none
 	hasSteppedDown bool   // since it last led, lastLeader has answered that it does not
+	leaderLife     int    // the [Status.ProbedLife] in which lastLeader last claimed to lead; 0 if unknown
 
 	contestedSince   time.Time // time since which several nodes have claimed to be the only leader; zero if they do not
 	conflictReported bool      // set once an event has reported the current conflict between leaders
@@ -42,6 +43,15 @@ func (s leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	}
 	now.hasSteppedDown = now.leader == "" && (s.hasSteppedDown || slices.ContainsFunc(g.Statuses, deniesLeading))
 
+	if now.lastLeader == s.lastLeader {
+		now.leaderLife = s.leaderLife
+	}
+	for _, status := range g.Statuses {
+		if status.Node == now.leader && claimsLeadership(status) {
+			now.leaderLife = status.ProbedLife
+		}
+	}
+
 	if g.Rivals() != nil {
 		now.contestedSince = cmp.Or(s.contestedSince, at)
 		now.conflictReported = at.Sub(now.contestedSince) > multipleLeadersGracePeriod
@@ -49,9 +59,10 @@ func (s leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	return now
 }
 
-// isReelectionAfter reports whether a leader without a term has stepped down and now leads again.
+// isReelectionAfter reports whether a leader without a term has stepped down or restarted, and now leads again.
 func (s leaderState) isReelectionAfter(prev leaderState) bool {
-	return s.term == 0 && prev.hasSteppedDown && s.leader == prev.lastLeader
+	hasRestarted := prev.leaderLife != 0 && s.leaderLife != prev.leaderLife
+	return s.term == 0 && (prev.hasSteppedDown || hasRestarted) && s.leader == prev.lastLeader
 }
 
 // recordLeaders derives each replica group's leader from st and stores it. It emits an event for each change.
@@ -75,7 +86,8 @@ func (c *Cluster) recordLeaders(st []Status) {
 		if now.conflictReported && !was.conflictReported {
 			events = append(events, run.Event{Type: run.Note, Text: "leader     " + g.Views() + g.In()})
 		}
-		if slices.Equal(now.Leaders(), was.Leaders()) && (now.leader == "" || now.term == was.term) {
+		isSameTerm := now.leader == "" || (now.term == was.term && !now.isReelectionAfter(was))
+		if slices.Equal(now.Leaders(), was.Leaders()) && isSameTerm {
 			continue
 		}
 		d := run.LeaderData{Term: now.term, Reelected: now.isReelectionAfter(was)}

@@ -8,7 +8,8 @@ import (
 
 func TestLeaderWithoutATermIsReelectedOnlyAfterItSteppedDown(t *testing.T) {
 	answers := map[string]Status{
-		"leads":      {Role: RoleLeader},
+		"leads":      {Role: RoleLeader, ProbedLife: 1},
+		"restarted":  {Role: RoleLeader, ProbedLife: 2},
 		"follows":    {Role: RoleFollower},
 		"overloaded": {Role: RoleFollower, RoleAssumed: true},
 		"silent":     {Err: errNoResponse},
@@ -16,6 +17,7 @@ func TestLeaderWithoutATermIsReelectedOnlyAfterItSteppedDown(t *testing.T) {
 	for polls, want := range map[string]int{
 		"follows leads leads":                     0,
 		"leads silent leads":                      0,
+		"leads silent restarted restarted":        1,
 		"leads overloaded leads":                  0,
 		"leads silent follows silent leads":       1,
 		"leads follows leads leads follows leads": 2,

@@ -33,6 +33,9 @@ type Status struct {
 	RoleAnswer string
 	// RoleAssumed is set if Role is follower only for lack of a proper reply, which an overloaded leader may send too.
 	RoleAssumed bool
+	// ProbedLife is the node's [Node.Lives] if Role comes from a probe that reports no term, and otherwise 0. A leader
+	// that has restarted must have been elected again.
+	ProbedLife int
 	// Absent is true if the node holds no copy of the shard. The node then names the leader, but has no role and no
 	// applied index.
 	Absent bool

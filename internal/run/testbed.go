@@ -67,7 +67,7 @@ type LeaderData struct {
 	Shard *int   `json:"shard,omitempty"`
 	Set   string `json:"set,omitempty"` // the replica set, if there are several: "east" or "shard 1 of east"
 
-	// Reelected is set if the store reports no term, and its previous leader has stepped down and won again.
+	// Reelected is set if the store reports no term, and its leader has stepped down or restarted, and won again.
 	Reelected bool `json:"reelected,omitempty"`
 }
 

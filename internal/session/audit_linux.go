@@ -61,7 +61,7 @@ type lossDetector struct {
 
 // noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
 // notice.
-func (d *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
+func (d *lossDetector) noticeFor(e run.Event, isFailover bool) (workload.AuditNotice, bool) {
 	var loss bool
 	silentFailover := d.replicated && !d.hasLeader // without leader events, assume that any fault causes a failover
 	switch e.Type {
@@ -72,8 +72,8 @@ func (d *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
 		loss = d.replicated && d.activeDisruptions["node "+e.Node] // other replicas served the reads while this node was down
 		delete(d.activeDisruptions, "node "+e.Node)
 	case run.LeaderChanged:
-		d.failedOver = true
-		loss = d.replicated && e.Node != ""
+		d.failedOver = d.failedOver || isFailover
+		loss = d.replicated && isFailover
 	case run.FaultFired:
 		d.activeDisruptions[e.Fault] = true
 		if plan.EffectsOf(e.Kind, e.Requested).Any(plan.AltersRequests) {
@@ -106,12 +106,12 @@ func (s *session) forwardEvents() {
 		activeDisruptions: map[string]bool{},
 	}
 	a, audits := s.load.(onlineChecker)
-	s.eventHook.Store(new(func(e run.Event) {
+	s.eventHook.Store(new(func(e run.Event, isFailover bool) {
 		s.healTracker.onEvent(e)
 		if s.steering != nil {
 			s.steering.onEvent(e)
 		}
-		if n, ok := w.noticeFor(e); ok && audits {
+		if n, ok := w.noticeFor(e, isFailover); ok && audits {
 			a.Notify(n)
 		}
 	}))
@@ -121,8 +121,9 @@ func (s *session) forwardEvents() {
 func (s *session) onEvent(e run.Event) {
 	s.recordDisturbanceTime(e)
 	s.notePlannedChange(e)
+	isFailover := s.leaders.IsFailover(e)
 	if f := s.eventHook.Load(); f != nil {
-		(*f)(e)
+		(*f)(e, isFailover)
 	}
 	if s.Event != nil {
 		s.Event(e)

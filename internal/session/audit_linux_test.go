@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,10 +30,29 @@ func TestCrashesAndFailoversTriggerChecksForLostWrites(t *testing.T) {
 		{"heal without a leader probe", true, false, run.Note, run.FaultHealed, true},
 	} {
 		w := lossDetector{replicated: tt.replicated, hasLeader: tt.led, activeDisruptions: map[string]bool{"f1": true}}
-		w.noticeFor(run.Event{Type: tt.before, Node: "n1"})
-		if n, _ := w.noticeFor(run.Event{Type: tt.event, Node: "n1", Fault: "f1"}); n.Loss != tt.want {
+		w.noticeFor(run.Event{Type: tt.before, Node: "n1"}, tt.before == run.LeaderChanged)
+		n, _ := w.noticeFor(run.Event{Type: tt.event, Node: "n1", Fault: "f1"}, tt.event == run.LeaderChanged)
+		if n.Loss != tt.want {
 			t.Errorf("%s: loss %t, want %t", tt.name, n.Loss, tt.want)
 		}
+	}
+}
+
+func TestLeaderThatOnlyMissedAProbeCausesNoAudit(t *testing.T) {
+	var leaders run.LeaderTracker
+	detector := lossDetector{replicated: true, hasLeader: true, activeDisruptions: map[string]bool{"f1": true}}
+	leads := func(node string, term uint64) run.Event {
+		return run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
+	}
+	leaders.IsFailover(leads("n1", 2))
+
+	var got []bool
+	for _, e := range []run.Event{leads("", 0), leads("n1", 2), {Type: run.FaultHealed, Fault: "f1"}, leads("n1", 3)} {
+		notice, _ := detector.noticeFor(e, leaders.IsFailover(e))
+		got = append(got, notice.Loss)
+	}
+	if !slices.Equal(got, []bool{false, false, false, true}) {
+		t.Errorf("audits %v, want one only for the new term", got)
 	}
 }
 

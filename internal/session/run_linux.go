@@ -224,9 +224,12 @@ type session struct {
 	healTracker *healTracker
 	positions   replication.Tracker
 	// trials runs the groups of faults in [Options.Trials]. It is nil without that option.
-	trials    *trialRunner
-	steering  *steering                       // nil unless the load tool steers the run
-	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
+	trials   *trialRunner
+	steering *steering // nil unless the load tool steers the run
+
+	leaders run.LeaderTracker
+	// eventHook receives each event during the load; see [session.forwardEvents].
+	eventHook atomic.Pointer[func(e run.Event, isFailover bool)]
 
 	stopEnterServer func()                        // stops the server that [session.startEnterServer] started; may be nil
 	logOffsets      map[string][]nodelog.Position // for each node, the end of its log just before each fault

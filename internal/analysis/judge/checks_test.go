@@ -136,10 +136,10 @@ func TestSessionGuaranteeIsUnknownUnlessChecked(t *testing.T) {
 }
 
 func TestReadIsLabelledWithReadModeAndRoleOfItsNode(t *testing.T) {
-	leaders := []record.LeaderEvent{{At: 10, Node: "n1"}, {At: 20, Node: "n2"}}
+	leaders := []run.LeaderEvent{{At: 10, Node: "n1"}, {At: 20, Node: "n2"}}
 	for _, tt := range []struct {
 		name, target, mode string
-		leaders            []record.LeaderEvent
+		leaders            []run.LeaderEvent
 		returned           int64
 		want               string
 	}{
@@ -158,7 +158,7 @@ func TestReadIsLabelledWithReadModeAndRoleOfItsNode(t *testing.T) {
 }
 
 func TestReadsAreLabelledByNodeRoleEvenIfOnlyOneShardHasALeader(t *testing.T) {
-	rec := &record.Record{Testbed: record.TestbedEvents{Leaders: []record.LeaderEvent{{Node: "n2"}}}}
+	rec := &record.Record{Testbed: record.TestbedEvents{Leaders: []run.LeaderEvent{{Node: "n2"}}}}
 	rec.Plan.Target.Config = map[string]string{"shards": "2"}
 	judgetest.AssertEqual(t, "label", newReadModeLabeler(rec)(&history.Op{Node: "n1"}), "by others")
 }

@@ -26,7 +26,7 @@ func TestViolationReportListsFaultsAndLeadersActiveAtTheTime(t *testing.T) {
 	}
 	faults := []run.Fault{fault("f1", s, 3*s-1), fault("f2", 0, 3*s), fault("f3", 6*s, 7*s), fault("f4", 6*s+1, 7*s)}
 	rec := &record.Record{}
-	rec.Testbed.Leaders = []record.LeaderEvent{
+	rec.Testbed.Leaders = []run.LeaderEvent{
 		{At: 0, Node: "n1", Term: 1},
 		{At: s, Node: "n2", Term: 2},
 		{At: 3 * s, Node: "n3", Term: 3},
@@ -49,7 +49,7 @@ func TestViolationReportListsFaultsAndLeadersActiveAtTheTime(t *testing.T) {
 func TestViolationReportOmitsFaultsThatNeverRanAndLeadersOfOtherShards(t *testing.T) {
 	rec := &record.Record{}
 	rec.Plan.Target.Config = map[string]string{"shards": "2"}
-	rec.Testbed.Leaders = []record.LeaderEvent{{Node: "n1", Term: 1}, {Node: "n2", Term: 1, Shard: 1}}
+	rec.Testbed.Leaders = []run.LeaderEvent{{Node: "n1", Term: 1}, {Node: "n2", Term: 1, Shard: 1}}
 	write := judgetest.AckedPut(0, 0, s)
 	for record.ShardOf(&rec.Plan.Target, write.Key) != 1 {
 		write.Key += "x"
@@ -68,7 +68,7 @@ func TestViolationReportOmitsFaultsThatNeverRanAndLeadersOfOtherShards(t *testin
 // Then n1, the leader of term 1, acknowledges operation 2 at 30.
 func newSplitBrain() (*record.Record, *checker.Conflict) {
 	rec := &record.Record{}
-	rec.Testbed.Leaders = []record.LeaderEvent{{At: 0, Node: "n1", Term: 1}, {At: 10, Node: "n2", Term: 2}}
+	rec.Testbed.Leaders = []run.LeaderEvent{{At: 0, Node: "n1", Term: 1}, {At: 10, Node: "n2", Term: 2}}
 	return rec, &checker.Conflict{Key: "k", Label: "lost update", Ops: []int64{1, 2}, Core: []history.Op{
 		{ID: 1, Kind: history.CAS, Outcome: history.OK, Node: "n2", Return: 20},
 		{ID: 2, Kind: history.CAS, Outcome: history.OK, Node: "n1", Return: 30},
@@ -115,11 +115,11 @@ func TestSplitBrainIsReportedOnlyIfOldLeaderAcknowledgesAWriteAfterNewLeader(t *
 			c.Core[1].Return = 10
 		}, false},
 		{"n1 has been elected again", func(rec *record.Record, _ *conflict) {
-			rec.Testbed.Leaders = append(rec.Testbed.Leaders, record.LeaderEvent{At: 25, Node: "n1", Term: 3})
+			rec.Testbed.Leaders = append(rec.Testbed.Leaders, run.LeaderEvent{At: 25, Node: "n1", Term: 3})
 		}, false},
 		{"one node whose term was reset", func(rec *record.Record, c *conflict) {
 			c.Core[1].Node = "n2"
-			rec.Testbed.Leaders = append(rec.Testbed.Leaders, record.LeaderEvent{At: 25, Node: "n2", Term: 1})
+			rec.Testbed.Leaders = append(rec.Testbed.Leaders, run.LeaderEvent{At: 25, Node: "n2", Term: 1})
 		}, false},
 	} {
 		rec, c := newSplitBrain()

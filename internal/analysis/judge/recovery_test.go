@@ -157,7 +157,7 @@ func TestStoreIsClassifiedAsRecoveredUnavailableOrStuckAfterAnOutage(t *testing.
 		{
 			"requests time out without a leader", 16 * s, timedOutAttempt,
 			func(rec *record.Record) {
-				rec.Testbed.Leaders = []record.LeaderEvent{{At: 5 * s}}
+				rec.Testbed.Leaders = []run.LeaderEvent{{At: 5 * s}}
 				rec.Testbed.NumShards = 1
 			},
 			run.Unavailable,
@@ -270,23 +270,23 @@ func TestOutageMessageGivesCommonestErrorAndEndTime(t *testing.T) {
 }
 
 func TestStoreIsLeaderlessOnlyIfItHadNoLeaderThroughout(t *testing.T) {
-	lost := record.LeaderEvent{At: 2 * s}
+	lost := run.LeaderEvent{At: 2 * s}
 	// The period is from 4 s to 6 s.
 	for _, tt := range []struct {
 		name    string
-		leaders []record.LeaderEvent
+		leaders []run.LeaderEvent
 		shards  int
 		want    bool
 	}{
-		{"lost earlier", []record.LeaderEvent{lost}, 1, true},
-		{"lost at the start", []record.LeaderEvent{{At: 4 * s}}, 1, true},
-		{"lost within the period", []record.LeaderEvent{{At: 5 * s}}, 1, false},
-		{"elected at the end", []record.LeaderEvent{lost, {At: 6 * s, Node: "n1"}}, 1, false},
-		{"elected later", []record.LeaderEvent{lost, {At: 7 * s, Node: "n1"}}, 1, true},
-		{"one leader", []record.LeaderEvent{{At: 2 * s, Node: "n1"}}, 1, false},
-		{"several leaders", []record.LeaderEvent{{At: 2 * s, AllLeaders: []string{"n1", "n2"}}}, 1, false},
-		{"no leader since the load started", []record.LeaderEvent{{At: 0}}, 1, false},
-		{"one of several shards", []record.LeaderEvent{lost}, 2, false},
+		{"lost earlier", []run.LeaderEvent{lost}, 1, true},
+		{"lost at the start", []run.LeaderEvent{{At: 4 * s}}, 1, true},
+		{"lost within the period", []run.LeaderEvent{{At: 5 * s}}, 1, false},
+		{"elected at the end", []run.LeaderEvent{lost, {At: 6 * s, Node: "n1"}}, 1, false},
+		{"elected later", []run.LeaderEvent{lost, {At: 7 * s, Node: "n1"}}, 1, true},
+		{"one leader", []run.LeaderEvent{{At: 2 * s, Node: "n1"}}, 1, false},
+		{"several leaders", []run.LeaderEvent{{At: 2 * s, AllLeaders: []string{"n1", "n2"}}}, 1, false},
+		{"no leader since the load started", []run.LeaderEvent{{At: 0}}, 1, false},
+		{"one of several shards", []run.LeaderEvent{lost}, 2, false},
 	} {
 		rec := &record.Record{Testbed: record.TestbedEvents{Leaders: tt.leaders, NumShards: tt.shards}}
 		if since, got := leaderlessSince(rec, run.Span{Start: 4 * s, End: 6 * s}); got != tt.want ||

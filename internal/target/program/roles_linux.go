@@ -14,6 +14,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/target/inside"
+	"brownout/internal/workload"
 )
 
 // standbyStatusCodes are the HTTP statuses that a load-balancer health endpoint returns on a follower.
@@ -80,6 +81,7 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 		a.Err = nil
 	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
 		a.Err = interpretLeaderProbe(&st, q, response, self, places)
+		st.ProbedLife = n.Lives()
 		if a.Err == nil && st.Role == cluster.RoleFollower {
 			t.followersAnswer.Store(true)
 		}
@@ -179,6 +181,13 @@ func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) 
 	st, err := t.roleStatus(ctx, n)
 	if st.Role == cluster.RoleLeader {
 		return n.Name(), err
+	}
+
+	if isOverloaded := st.RoleAssumed && t.spec.Leader.HTTP != ""; isOverloaded {
+		err = errors.New("the leader probe's status shows an overload")
+	}
+	if mayBeSlow := n.Running() && !n.Starting(); err != nil && mayBeSlow {
+		err = workload.MarkError(err, workload.ErrNoResponse)
 	}
 	return st.Leader, err
 }

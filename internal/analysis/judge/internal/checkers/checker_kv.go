@@ -33,14 +33,15 @@ func NewKeyValueChecker(r Input) checker.Checker {
 // disk, because such a run may be testing a node's first start, and no writes precede a first start.
 func crashesDuringLoad(r Input) (all []checker.Crash) {
 	replicated := r.Plan.Target.Nodes > 1
+	var leaders run.LeaderTracker
 	for _, e := range r.Events {
-		switch {
+		switch isFailover := leaders.IsFailover(e); {
 		case e.Type == run.LoadEnded:
 			return all
 		case e.Type == run.FaultFired && record.EmptiesDisk(e):
 			return nil
 		case e.T <= 0:
-		case e.Type == run.NodeExited, e.Type == run.LeaderChanged && e.Node != "" && replicated:
+		case e.Type == run.NodeExited, isFailover && replicated:
 			c := checker.Crash{From: e.T, To: e.T}
 			if replicated || len(r.Plan.Target.Groups) > 1 || r.Plan.Target.Downstream != nil {
 				c.To += maxCrashDetectionDelay

@@ -305,7 +305,7 @@ func NewPartitionRun() *PartitionRun {
 	r.Plan.Target = plan.Target{Nodes: 3}
 	r.Plan.Load.Endpoints = plan.RouteAny
 	r.Nodes = r.Plan.Layout()
-	r.Testbed.Leaders = []record.LeaderEvent{{At: -s, Node: "n3", Term: 1}, {Node: "n1", Term: 2}, {At: 12 * s}}
+	r.Testbed.Leaders = []run.LeaderEvent{{At: -s, Node: "n3", Term: 1}, {Node: "n1", Term: 2}, {At: 12 * s}}
 	r.AddFault(plan.Partition, 10*s, 30*s, "n1>n2", "n2>n1", "n1>n3", "n3>n1")
 	r.AddWrites("n2", history.Unknown, 10*s, 30*s)
 	r.AddWrites("n3", history.Unknown, 10*s, 30*s)

@@ -202,26 +202,15 @@ func TimedSpan(rec *record.Record, o *history.Op, service, firstReply bool) run.
 
 // LeaderChanges returns each shard's elections since the start of the load, apart from its first.
 func LeaderChanges(rec *record.Record) (out []leaderChange) {
-	last := map[int]record.LeaderEvent{} // the latest leader, by shard
-	hasLed := map[string]bool{}
+	var leaders run.LeaderTracker
 	for _, event := range rec.Testbed.Leaders {
-		// If there are several leaders at once, only the first time that a node leads counts as a change.
-		for _, node := range event.AllLeaders {
-			if !hasLed[node] && event.At >= 0 {
-				out = append(out, leaderChange{event.At, strconv.Itoa(event.Shard)})
-			}
-			hasLed[node] = true
-		}
-		if event.Node == "" || event.AllLeaders != nil {
+		newLeaders, isFirst := leaders.Observe(event)
+		if isFirst || event.At < 0 {
 			continue
 		}
-
-		previous, hasPrevious := last[event.Shard]
-		wasElected := event.Node != previous.Node || event.Term != previous.Term || event.IsReelection
-		if hasPrevious && wasElected && event.At >= 0 {
+		for range newLeaders {
 			out = append(out, leaderChange{event.At, strconv.Itoa(event.Shard)})
 		}
-		last[event.Shard] = event
 	}
 	return out
 }

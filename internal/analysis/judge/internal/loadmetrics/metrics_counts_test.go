@@ -159,10 +159,10 @@ func TestThroughputCountsSuccessesThatReturnedInPeriod(t *testing.T) {
 
 // A new leader or a new term counts, once the load has started. The first election does not.
 func TestNewLeaderOrTermCountsAsLeaderChangeButFirstElectionDoesNot(t *testing.T) {
-	type events = []record.LeaderEvent
-	first := record.LeaderEvent{At: -s, Node: "n1", Term: 1}
-	several := func(at int64, nodes ...string) record.LeaderEvent {
-		return record.LeaderEvent{At: at, Node: nodes[0], AllLeaders: nodes}
+	type events = []run.LeaderEvent
+	first := run.LeaderEvent{At: -s, Node: "n1", Term: 1}
+	several := func(at int64, nodes ...string) run.LeaderEvent {
+		return run.LeaderEvent{At: at, Node: nodes[0], AllLeaders: nodes}
 	}
 	for _, tt := range []struct {
 		name    string
@@ -187,7 +187,7 @@ func TestNewLeaderOrTermCountsAsLeaderChangeButFirstElectionDoesNot(t *testing.T
 }
 
 func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
-	rec := &record.Record{Testbed: record.TestbedEvents{Leaders: []record.LeaderEvent{
+	rec := &record.Record{Testbed: record.TestbedEvents{Leaders: []run.LeaderEvent{
 		{At: -s, Node: "n1"},
 		{At: -s, Node: "n1", Shard: 1},
 		{At: s, Node: "n2"},

@@ -129,7 +129,7 @@ func selectsNode(rec *record.Record, nodes selector.Selector, series run.Series,
 // isLeaderAt reports whether a node was a leader of a shard at time t.
 func isLeaderAt(rec *record.Record, node string, shard int, t int64) bool {
 	all := rec.Testbed.Leaders
-	after, _ := slices.BinarySearchFunc(all, t+1, func(l record.LeaderEvent, t int64) int {
+	after, _ := slices.BinarySearchFunc(all, t+1, func(l run.LeaderEvent, t int64) int {
 		return cmp.Compare(l.At, t)
 	})
 	for _, l := range slices.Backward(all[:after]) {

@@ -25,7 +25,7 @@ func recordWithSamples(t *testing.T, samples ...run.Sample) *record.Record {
 		}
 	}
 	rec := &record.Record{Fsys: fstest.MapFS{run.TelemetryFile: {Data: file.Bytes()}}}
-	rec.Testbed.Leaders = []record.LeaderEvent{{Node: "n1"}}
+	rec.Testbed.Leaders = []run.LeaderEvent{{Node: "n1"}}
 	return rec
 }
 
@@ -43,7 +43,7 @@ func TestLeaderAndFollowerMetricsUseEachNodesRoleAtSampleTime(t *testing.T) {
 		{Name: "n5", Group: "cache"},
 	}}
 	rec.Testbed.NumShards = 2
-	rec.Testbed.Leaders = []record.LeaderEvent{
+	rec.Testbed.Leaders = []run.LeaderEvent{
 		{At: s, Node: "n1"},
 		{At: s, Node: "n2", Shard: 1},
 		{At: 5 * s, Node: "n3"},

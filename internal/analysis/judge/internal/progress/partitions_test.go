@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/judge/internal/judgetest"
-	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -135,11 +134,11 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 		}, progress, "gap was 10.5s"},
 		{"a leader of another shard", func(r *judgetest.PartitionRun) {
 			r.RemoveOps("n3")
-			r.Testbed.Leaders = append(r.Testbed.Leaders, record.LeaderEvent{At: 13 * s, Node: "n3", Shard: 1})
+			r.Testbed.Leaders = append(r.Testbed.Leaders, run.LeaderEvent{At: 13 * s, Node: "n3", Shard: 1})
 		}, stall, ""},
 		{"a leader for a moment", func(r *judgetest.PartitionRun) {
 			r.RemoveOps("n3")
-			brief := []record.LeaderEvent{{At: 13 * s, Node: "n3"}, {At: 13*s + ms}}
+			brief := []run.LeaderEvent{{At: 13 * s, Node: "n3"}, {At: 13*s + ms}}
 			r.Testbed.Leaders = append(r.Testbed.Leaders, brief...)
 		}, stall, ""},
 		{"a load tool", func(r *judgetest.PartitionRun) { r.Plan.Load.Tool = &plan.Tool{} }, notChecked, "load tool"},
@@ -160,7 +159,7 @@ func TestAStallOfAStoreWithoutRolesListsNoLeaders(t *testing.T) {
 
 func TestAPartitionListsOnlyTheLeadersOfItsOwnPeriod(t *testing.T) {
 	r := judgetest.NewPartitionRun()
-	r.Testbed.Leaders = append(r.Testbed.Leaders, record.LeaderEvent{At: 30 * s, Node: "n2", Term: 3})
+	r.Testbed.Leaders = append(r.Testbed.Leaders, run.LeaderEvent{At: 30 * s, Node: "n2", Term: 3})
 	judgetest.AssertEqual(t, "leaders", assess(r)[0].Leaders.String(), "n1 (term 2), none")
 }
 

@@ -28,27 +28,17 @@ type TestbedEvents struct {
 	HostPhases   []HostPhaseData
 	NodeStalls   []interference.NodeStall
 	FinalReads   *run.FinalReadsData
-	Leaders      []LeaderEvent // sorted by time
-	NumShards    int           // number of shards, derived from the leader events
-	FirstFailure *run.Event    // the first testbed failure or unexpected node exit, apart from traced crashes
-	TracedCrash  *run.Event    // the first exit or crash that brownout's tracer may have caused
-	WorkerCrash  *run.Event    // the first [run.WorkerCrashNote]
+	Leaders      []run.LeaderEvent // sorted by time
+	NumShards    int               // number of shards, derived from the leader events
+	FirstFailure *run.Event        // the first testbed failure or unexpected node exit, apart from traced crashes
+	TracedCrash  *run.Event        // the first exit or crash that brownout's tracer may have caused
+	WorkerCrash  *run.Event        // the first [run.WorkerCrashNote]
 
 	Tool      *run.Tool // the load tool's report; nil if no load tool ran to its end
 	ToolExits []ToolExit
 	Checks    []CheckCommandRun
 
 	StoreFailure *run.FailureData // set if the store did not start or recover
-}
-
-// A LeaderEvent records which node became the leader of a shard at a given time. node is "" if the shard had no leader.
-type LeaderEvent struct {
-	At           int64
-	Node         string
-	Shard        int
-	Term         uint64
-	AllLeaders   []string // all leaders, if the replica set has several
-	IsReelection bool     // see [run.LeaderData.Reelected]
 }
 
 // A ReplicaState is the state of one shard on a node.
@@ -126,8 +116,7 @@ func ParseTestbedEvents(events []run.Event) (t TestbedEvents, err error) {
 		case run.LeaderChanged:
 			var d *run.LeaderData
 			if d, err = unpackEventData[run.LeaderData](e); err == nil {
-				t.Leaders = append(t.Leaders,
-					LeaderEvent{e.T, e.Node, ValueOrZero(d.Shard), d.Term, e.Nodes, d.Reelected})
+				t.Leaders = append(t.Leaders, run.NewLeaderEvent(e))
 				t.NumShards = max(t.NumShards, ValueOrZero(d.Shard)+1)
 			}
 		case run.TestbedFailed:
@@ -156,7 +145,7 @@ func ParseTestbedEvents(events []run.Event) (t TestbedEvents, err error) {
 			return t, err
 		}
 	}
-	slices.SortStableFunc(t.Leaders, func(a, b LeaderEvent) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(t.Leaders, func(a, b run.LeaderEvent) int { return cmp.Compare(a.At, b.At) })
 	return t, nil
 }
 

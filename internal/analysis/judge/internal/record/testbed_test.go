@@ -22,7 +22,7 @@ func TestTestbedEventsAreDecodedByType(t *testing.T) {
 		HostPhases:   []HostPhaseData{{"fault", host}},
 		NodeStalls:   []interference.NodeStall{StallOf("n2", stall)},
 		FinalReads:   &run.FinalReadsData{Keys: 2},
-		Leaders:      []LeaderEvent{{At: 1, Node: "n1", Term: 1}, {At: 2, Node: "n3", Shard: 2, Term: 4}},
+		Leaders:      []run.LeaderEvent{{At: 1, Node: "n1", Term: 1}, {At: 2, Node: "n3", Shard: 2, Term: 4}},
 		NumShards:    3,
 		Tool:         &run.Tool{Restarts: 2},
 		ToolExits:    []ToolExit{{6, run.ToolExitData{ExitCode: 1}}},
