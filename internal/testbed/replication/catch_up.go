@@ -159,7 +159,12 @@ func (c *CatchUp) compare(g group, r *replica, p *progress, now time.Time) Resul
 		return Result{Outcome: run.ReplicaExempt}
 	}
 	if peer := g.abandonedPeerOf(r); peer != nil {
-		return pending(run.ReplicaCatchingUp, "no longer follows the same log as %s%s", peer.node, g.In())
+		result := pending(run.ReplicaCatchingUp, "no longer follows the same log as %s%s", peer.node, g.In())
+		if r.mayHaveLeftOnCommand {
+			result.Outcome = run.ReplicaUnknown
+			result.Why += " after an exec action; if that is intended, set position: none in its group"
+		}
+		return result
 	}
 	if r.isListed() && !r.hadPosition() {
 		return pending(run.ReplicaUnknown, "never reported a position%s", r.problemSuffix())

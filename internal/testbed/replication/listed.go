@@ -36,7 +36,7 @@ func (t *Tracker) List(statuses []cluster.Status, declared []string, now time.Ti
 }
 
 // ExpectChange announces that until the given time, the scenario itself may take replicas out of their log, as a
-// promotion does. Such replicas leave the list.
+// promotion does. The store is not blamed for such a replica, which still forbids a pass.
 func (t *Tracker) ExpectChange(until time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -48,8 +48,8 @@ func (t *Tracker) notePlannedDepartures(g group, now time.Time) {
 		r := t.replicas[replicaID{status.Node, g.Shard}]
 		hadLeft := r.hasLeft
 		r.hasLeft = r.isExempt || g.abandonedPeerOf(r) != nil
-		if r.hasLeft && !hadLeft && now.Before(t.plannedUntil) {
-			r.listedWith = nil
+		if r.hasLeft && !hadLeft {
+			r.mayHaveLeftOnCommand = now.Before(t.plannedUntil)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestListedReplicaCannotRetireItsCheck(t *testing.T) {
 		{"became a primary", "*1 1 1", "*9 9 2'", nil, false, "[n1 n2 n3] caught_up caught_up stuck"},
 		{"two left together", "*1 1 1", "*9 2' 2'", nil, false, "[n1 n2 n3] not_checked stuck stuck"},
 		{"left without a leader", "1 1 1", "9 9 2'", nil, false, "[n1 n2 n3] caught_up caught_up stuck"},
-		{"promoted by the scenario", "*1 1 1", "*9 9 2'", nil, true, "[n1 n2 n3] caught_up caught_up not_checked"},
+		{"promoted by the scenario", "*1 1 1", "*9 9 2'", nil, true, "[n1 n2 n3] caught_up caught_up unknown"},
 		{"always independent", "*1 1 1'", "*9 9 2'", nil, false, "[n1 n2] caught_up caught_up not_checked"},
 		{"a failover to a new log", "*1 1 1", "9' *9'", nil, false, "[n1 n2 n3] caught_up caught_up"},
 		{"became an arbiter", "*1 1 1", "*9 9 arbiter", nil, false, "[n1 n2 n3] caught_up caught_up unknown"},
@@ -49,16 +49,5 @@ func TestListedReplicaCannotRetireItsCheck(t *testing.T) {
 		if got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
-	}
-}
-
-func TestPlannedChangeKeepsTheReplicasThatStay(t *testing.T) {
-	var tracker Tracker
-	tracker.List(parseStatuses("*1 1 1"), nil, zero)
-	tracker.ExpectChange(zero.Add(time.Second))
-	tracker.StartCatchUp(zero, time.Second).Update(parseStatuses("*2 2 2"), zero)
-
-	if !tracker.isNodeListed("n3") {
-		t.Error("n3 left the list, although it still follows its leader")
 	}
 }

@@ -51,6 +51,8 @@ type replica struct {
 	listedWith []*replica
 	hasLeft    bool // as of the latest status, it no longer follows their log
 
+	mayHaveLeftOnCommand bool // see [Tracker.ExpectChange]
+
 	sample sampleState
 }
 
