@@ -251,6 +251,12 @@ type Replicated interface {
 	Digests(ctx context.Context, n *Node) ([]Digest, error)
 }
 
+// A LocalReader is a target whose replicas are known not to forward reads. Equal answers then show equal data.
+type LocalReader interface {
+	// ReadsOwnCopy reports whether a replica answers a read from its own copy of the data.
+	ReadsOwnCopy() bool
+}
+
 // A Digest is a hash of a replica's state. It is equal on replicas that have applied the same entries of their log.
 type Digest struct {
 	Applied uint64 // index of the last applied entry

@@ -39,6 +39,8 @@ type Workload struct {
 
 	Keepalive time.Duration `json:",omitempty"` // TCP keepalive interval of clients; default 15s, negative for none
 
+	NoCanaries bool `json:",omitempty"` // turns off the untimed writes to keys that are never overwritten
+
 	Tool *plan.Tool `json:",omitempty"` // external load tool; of the other fields, only Timeout applies to it
 	HTTP *HTTP      `json:",omitempty"` // requests to send if Kind is http
 
@@ -89,7 +91,7 @@ func workloadSpec(w *Workload) *spec.Spec {
 // A workloadField is a field of a workload that does not belong to one kind of workload.
 type workloadField struct {
 	name string
-	// appliesTo is [everyLoad], [ownClients] or [paddedValues]. With any other load, the field gets a warning.
+	// appliesTo is a function such as [everyLoad] or [ownClients]. With any other load, the field gets a warning.
 	appliesTo func(w *Workload) (whyNot string)
 	value     any
 	spec      *spec.Spec
@@ -102,6 +104,13 @@ func ownClients(w *Workload) (whyNot string) {
 		return "applies to the built-in clients, not to workload.command"
 	}
 	return ""
+}
+
+func keyValueLoad(w *Workload) (whyNot string) {
+	if cmp.Or(w.Kind, catalog.Default) != catalog.Default {
+		return "applies only to the workload " + catalog.Default
+	}
+	return ownClients(w)
 }
 
 func paddedValues(w *Workload) (whyNot string) {
@@ -162,6 +171,9 @@ func workloadFields(w *Workload) []workloadField {
 			"doubles with each further retry (default 20ms). With 0s, it retries at once", "20ms",
 			spec.DurationPattern, &w.Backoff, parseBackoff)},
 		{"keepalive", ownClients, w.Keepalive, keepaliveSpec(&w.Keepalive)},
+		{"canaries", keyValueLoad, w.NoCanaries, spec.Bool("if false, the `kv` workload writes no canaries. These are "+
+			"a few extra keys a second that are never overwritten, so that they reveal lost writes (default true)",
+			func(v bool) { w.NoCanaries = !v })},
 	}
 }
 
@@ -378,6 +390,7 @@ func (s *Scenario) planLoad() plan.Load {
 	}
 	l.Zipf, l.Hot = w.Keys.distributionParams()
 	l.HTTP = w.planHTTPLoad()
+	l.NoCanaries = w.NoCanaries && keyValueLoad(&w) == ""
 	choseEndpoints := !w.DefaultEndpoints || w.Endpoints != selector.Leader
 	l.LimitsGuarantee = s.Target.isDeclaredLinearizable() && choseEndpoints && !l.IsSpread()
 	if api := s.Target.clientAPI(); api != nil && l.Kind == "" {

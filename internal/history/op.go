@@ -88,7 +88,7 @@ const (
 	Audit   = "audit"   // reads that check a key after a crash or failover, before it is written again
 
 	// Background marks the operations of stateful clients, such as watchers. Such a client keeps its number after an
-	// unknown outcome.
+	// unknown outcome. In a key-value load, it marks the writes of canary keys and the reads of particular nodes.
 	Background = "background"
 )
 
@@ -97,6 +97,28 @@ const BackgroundIDBase = 100_000_000_000
 
 // AuditIDBase is the offset that is added to the IDs of the reads that check keys after a crash or failover.
 const AuditIDBase = 200_000_000_000
+
+// NewLeaderIDBase is the offset of the IDs of the reads that ask a new leader for the canary keys.
+const NewLeaderIDBase = 250_000_000_000
+
+// CanaryIDBase is the offset of the IDs of the writes to canary keys, each of which is written only once.
+const CanaryIDBase = 300_000_000_000
+
+// OldLeaderIDBase is the offset of the IDs of the reads that go to a leader after another node has replaced it.
+const OldLeaderIDBase = 400_000_000_000
+
+// IsCanaryWrite reports whether id belongs to the write of a canary key.
+func IsCanaryWrite(id int64) bool { return CanaryIDBase <= id && id < OldLeaderIDBase }
+
+// IsOldLeaderRead reports whether the operation asked a leader for a write of its successor.
+func (o *Op) IsOldLeaderRead() bool {
+	return o.Phase == Background && OldLeaderIDBase <= o.ID && o.ID < PreloadIDBase
+}
+
+// IsReplicaRead reports whether the operation went to a particular replica, whatever the load's routing.
+func (o *Op) IsReplicaRead() bool {
+	return o.Phase == Background && AuditIDBase <= o.ID && o.ID < NewLeaderIDBase
+}
 
 // PreloadIDBase is the ID of the first of the writes that fill the store before the run starts.
 const PreloadIDBase = 500_000_000_000

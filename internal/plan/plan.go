@@ -358,6 +358,9 @@ type Load struct {
 	// own choice. The guarantee then covers only those.
 	LimitsGuarantee bool `json:"limits_guarantee,omitempty"`
 
+	// NoCanaries turns off the untimed writes of a key-value load to keys that are never overwritten.
+	NoCanaries bool `json:"no_canaries,omitempty"`
+
 	// Settings holds the workload-specific settings, with defaults filled in.
 	Settings map[string]string `json:"settings,omitempty"`
 }

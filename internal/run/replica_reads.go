@@ -1,6 +1,9 @@
 package run
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // ReplicaReadsData is the data of a [ReplicasRead] event: the result of the untimed reads that go to each replica,
 // whatever the load's routing.
@@ -15,6 +18,21 @@ type ReplicaReadsData struct {
 	Waited        int64  `json:"waited_ns,omitempty"`
 	// StillConverging is set if the number of differing keys was still falling.
 	StillConverging bool `json:"still_converging,omitempty"`
+	// DifferingCanaries counts the canary keys among DifferingKeys.
+	DifferingCanaries int `json:"differing_canaries,omitempty"`
+	// MayBeCached is set if the canaries are equal, and the load has read the differing keys from followers that may
+	// be stale. A cache of those reads would look like damage.
+	MayBeCached bool `json:"may_be_cached,omitempty"`
+	// MayBeForwarded is set if a replica may have answered from another node's data. Equal answers then prove nothing.
+	MayBeForwarded bool `json:"may_be_forwarded,omitempty"`
+
+	OldLeader OldLeaderReads `json:"old_leader,omitzero"`
+}
+
+// OldLeaderReads counts the reads that asked a leader for a write of its successor.
+type OldLeaderReads struct {
+	Sent  int `json:"sent"`
+	Stale int `json:"stale"` // not counted if [ReplicaReadsData.InHistory] is set
 }
 
 // ReplicaReads counts the untimed reads of one replica.
@@ -35,6 +53,8 @@ type FollowerReads struct {
 	Answered int    `json:"answered"`
 	Stale    int    `json:"stale"`
 	Remedy   string `json:"remedy,omitempty"` // how to make a stale read a violation
+
+	OldLeader OldLeaderReads `json:"old_leader,omitzero"`
 }
 
 // Scope returns a suffix such as ", through the leader". f may be nil.
@@ -46,17 +66,26 @@ func (f *FollowerReads) Scope() string {
 }
 
 // AnyStale reports whether a read was stale. f may be nil.
-func (f *FollowerReads) AnyStale() bool { return f != nil && f.Stale > 0 }
+func (f *FollowerReads) AnyStale() bool { return f != nil && f.Stale+f.OldLeader.Stale > 0 }
 
 // Note returns a sentence on the stale reads, or "" if f is nil.
 func (f *FollowerReads) Note() string {
 	if f == nil {
 		return ""
 	}
-	if f.Stale == 0 {
-		return fmt.Sprintf("0 of %d follower reads were stale", f.Answered)
+
+	var parts []string
+	add := func(what string, stale, all int, remedy string) {
+		if all > 0 {
+			parts = append(parts, fmt.Sprintf("%d of %d %s were stale", stale, all, what))
+		}
+		if stale > 0 {
+			parts = append(parts, "to fail on them, "+remedy)
+		}
 	}
-	return fmt.Sprintf("%d of %d follower reads were stale; to fail on them, %s", f.Stale, f.Answered, f.Remedy)
+	add("reads of an old leader", f.OldLeader.Stale, f.OldLeader.Sent, "expect linearizable")
+	add("follower reads", f.Stale, f.Answered, f.Remedy)
+	return strings.Join(parts, "; ")
 }
 
 // Suffix returns the scope and the note, as the end of a line. f may be nil.

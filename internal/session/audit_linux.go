@@ -3,6 +3,7 @@ package session
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
@@ -54,47 +55,81 @@ func (s *session) hasLeader() bool {
 // failovers. It turns them into notices for the load generator, which then reads each key before overwriting it.
 type lossDetector struct {
 	replicated, hasLeader bool
-	activeDisruptions     map[string]bool // the active faults, and the nodes that have exited and are not ready yet
-	failedOver            bool            // whether the leader has changed since activeDisruptions was last empty
-	requestFaults         []string        // the active faults on requests
+	// activeDisruptions has the active faults, and the nodes that have exited and are not ready yet.
+	activeDisruptions map[string]disruption
+	failedOver        bool // whether the leader has changed since activeDisruptions was last empty
+}
+
+type disruption struct {
+	effects plan.Effects
+	nodes   []string
+}
+
+// alsoAt returns the disruption with the nodes that a site touches. A node that a fault has left stays in it, since the
+// node may still be in its last pause.
+func (d disruption) alsoAt(site run.Site) disruption {
+	nodes := slices.Concat(d.nodes, site.Nodes)
+	for _, link := range site.Links {
+		nodes = append(nodes, link.From, link.To)
+	}
+
+	slices.Sort(nodes)
+	return disruption{effects: d.effects, nodes: slices.Compact(nodes)}
 }
 
 // noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
 // notice.
 func (d *lossDetector) noticeFor(e run.Event, isFailover bool) (workload.AuditNotice, bool) {
-	var loss bool
+	notice := workload.AuditNotice{At: time.Duration(e.T), Failover: isFailover}
 	silentFailover := d.replicated && !d.hasLeader // without leader events, assume that any fault causes a failover
+
 	switch e.Type {
 	case run.NodeExited:
-		d.activeDisruptions["node "+e.Node] = true
-		loss = true
+		d.activeDisruptions["node "+e.Node] = disruption{effects: plan.EndsProcess}
+		notice.Loss = true
+		notice.Exited = e.Node
 	case run.NodeReady:
-		loss = d.replicated && d.activeDisruptions["node "+e.Node] // other replicas served the reads while this node was down
+		_, wasDown := d.activeDisruptions["node "+e.Node]
+		notice.Loss = d.replicated && wasDown // other replicas served the reads while this node was down
 		delete(d.activeDisruptions, "node "+e.Node)
 	case run.LeaderChanged:
 		d.failedOver = d.failedOver || isFailover
-		loss = d.replicated && isFailover
+		notice.Loss = d.replicated && isFailover
 	case run.FaultFired:
-		d.activeDisruptions[e.Fault] = true
-		if plan.EffectsOf(e.Kind, e.Requested).Any(plan.AltersRequests) {
-			d.requestFaults = append(d.requestFaults, e.Fault)
+		d.activeDisruptions[e.Fault] = disruption{effects: plan.EffectsOf(e.Kind, e.Requested)}.alsoAt(e.Site())
+		notice.Loss = silentFailover
+	case run.FaultChanged:
+		fault, isActive := d.activeDisruptions[e.Fault]
+		if hasMoved := len(e.Nodes) > 0; !isActive || !hasMoved {
+			return workload.AuditNotice{}, false
 		}
-		loss = silentFailover
+		d.activeDisruptions[e.Fault] = fault.alsoAt(e.Site())
 	case run.FaultHealed, run.FaultFailed:
 		delete(d.activeDisruptions, e.Fault)
-		d.requestFaults = slices.DeleteFunc(d.requestFaults, func(id string) bool { return id == e.Fault })
-		loss = silentFailover || (d.replicated && d.failedOver) // a deposed leader discards its writes
+		notice.Loss = silentFailover || (d.replicated && d.failedOver) // a deposed leader discards its writes
 	case run.ActionStarted, run.ActionEnded:
-		loss = silentFailover
+		notice.Loss = silentFailover
 	default:
 		return workload.AuditNotice{}, false
 	}
+
 	d.failedOver = d.failedOver && len(d.activeDisruptions) > 0
-	return workload.AuditNotice{
-		Loss:         loss,
-		Faulty:       len(d.activeDisruptions) > 0,
-		RequestFault: len(d.requestFaults) > 0,
-	}, true
+	d.addActiveDisruptions(&notice)
+	return notice, true
+}
+
+func (d *lossDetector) addActiveDisruptions(notice *workload.AuditNotice) {
+	var effects plan.Effects
+	for _, active := range d.activeDisruptions {
+		effects |= active.effects
+		if !active.effects.Any(plan.EndsProcess) {
+			notice.Impaired = append(notice.Impaired, active.nodes...)
+		}
+	}
+
+	notice.Faulty = len(d.activeDisruptions) > 0
+	notice.RequestFault = effects.Any(plan.AltersRequests)
+	notice.ReplicaOutage = d.replicated && effects.Any(plan.EndsProcess|plan.DropsConnections)
 }
 
 // forwardEvents passes all further events to the tracker of healed faults and, as notices of possible write loss, to
@@ -103,7 +138,7 @@ func (s *session) forwardEvents() {
 	s.healTracker = newHealTracker(s.Plan)
 	w := &lossDetector{
 		replicated: s.auditSpec.Replicated, hasLeader: s.hasLeader(),
-		activeDisruptions: map[string]bool{},
+		activeDisruptions: map[string]disruption{},
 	}
 	a, audits := s.load.(onlineChecker)
 	s.eventHook.Store(new(func(e run.Event, isFailover bool) {

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -29,7 +30,7 @@ func TestCrashesAndFailoversTriggerChecksForLostWrites(t *testing.T) {
 		{"heal after a failover", true, true, run.LeaderChanged, run.FaultHealed, true},
 		{"heal without a leader probe", true, false, run.Note, run.FaultHealed, true},
 	} {
-		w := lossDetector{replicated: tt.replicated, hasLeader: tt.led, activeDisruptions: map[string]bool{"f1": true}}
+		w := lossDetector{replicated: tt.replicated, hasLeader: tt.led, activeDisruptions: map[string]disruption{"f1": {}}}
 		w.noticeFor(run.Event{Type: tt.before, Node: "n1"}, tt.before == run.LeaderChanged)
 		n, _ := w.noticeFor(run.Event{Type: tt.event, Node: "n1", Fault: "f1"}, tt.event == run.LeaderChanged)
 		if n.Loss != tt.want {
@@ -40,7 +41,7 @@ func TestCrashesAndFailoversTriggerChecksForLostWrites(t *testing.T) {
 
 func TestLeaderThatOnlyMissedAProbeCausesNoAudit(t *testing.T) {
 	var leaders run.LeaderTracker
-	detector := lossDetector{replicated: true, hasLeader: true, activeDisruptions: map[string]bool{"f1": true}}
+	detector := lossDetector{replicated: true, hasLeader: true, activeDisruptions: map[string]disruption{"f1": {}}}
 	leads := func(node string, term uint64) run.Event {
 		return run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
 	}
@@ -53,6 +54,28 @@ func TestLeaderThatOnlyMissedAProbeCausesNoAudit(t *testing.T) {
 	}
 	if !slices.Equal(got, []bool{false, false, false, true}) {
 		t.Errorf("audits %v, want one only for the new term", got)
+	}
+}
+
+func TestNoticeNamesTheImpairedNodesAndOutages(t *testing.T) {
+	detector := lossDetector{replicated: true, hasLeader: true, activeDisruptions: map[string]disruption{}}
+	for _, step := range []struct {
+		event      run.EventType
+		kind, site string
+		want       string // the impaired nodes, and whether there is an outage
+	}{
+		{run.FaultFired, "gc.pause", "n1", "[n1] false"},
+		{run.FaultChanged, "gc.pause", "n2", "[n1 n2] false"},
+		{run.FaultHealed, "gc.pause", "n2", "[] false"},
+		{run.FaultFired, "net.partition", "n3>n1", "[n1 n3] true"},
+		{run.FaultHealed, "net.partition", "n3>n1", "[] false"},
+		{run.FaultFired, "process.kill", "n1", "[] true"},
+	} {
+		event := run.Event{Type: step.event, Fault: step.kind, Kind: step.kind, Nodes: []string{step.site}}
+		notice, _ := detector.noticeFor(event, false)
+		if got := fmt.Sprint(notice.Impaired, notice.ReplicaOutage); got != step.want {
+			t.Errorf("%s of %s: %s, want %s", step.event, step.kind, got, step.want)
+		}
 	}
 }
 

@@ -3,11 +3,14 @@ package session
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/selector"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
 )
@@ -45,8 +48,26 @@ func (s *session) replicaReadSpec() *workload.ReplicaReadSpec {
 	if route == nil {
 		return nil
 	}
+
+	followsLeader := s.Plan.Load.Endpoints == selector.Leader
 	isPromised := testbed.PromisesLinearizableReplicas(s.Plan, s.manifest.Target.Guarantees)
-	return &workload.ReplicaReadSpec{Route: *route, InHistory: isPromised}
+	isExpected := slices.ContainsFunc(s.Plan.Expect, func(e plan.Expectation) bool {
+		parsed, _ := expect.Parse(e.Text) // The scenario was validated.
+		return parsed.Kind == expect.Linearizable
+	})
+	hasFixedLeader := slices.ContainsFunc(s.Plan.Target.NodeGroups(), func(g plan.Group) bool {
+		program := s.Plan.Target.Of(g).Program
+		return g.Serves && program != nil && program.Leader.Node != ""
+	})
+
+	return &workload.ReplicaReadSpec{
+		Route:              *route,
+		InHistory:          isPromised,
+		OldLeaderInHistory: isPromised || isExpected || (s.Plan.Load.LimitsGuarantee && followsLeader),
+		HasLeader:          s.hasLeader(),
+		LeaderMayChange:    !hasFixedLeader && (s.hasLeader() || followsLeader),
+		HasFaults:          len(s.Plan.Faults) > 0,
+	}
 }
 
 func (g *generatedLoad) openReplicaReaders(ctx context.Context) (err error) {
@@ -70,6 +91,7 @@ func (g *generatedLoad) compareReplicas(ctx context.Context, settled bool) error
 	}
 	if hasStateHashes := s.checklist.NodesOf(run.CheckStateHash) != nil; settled && !hasStateHashes {
 		want.Logs = s.caughtUpLogs
+		want.WithoutPosition = s.replicasWithoutPosition()
 	}
 
 	defer cluster.StartWait(s.events.Emit, "the replicas to return the same data").End()
@@ -77,6 +99,30 @@ func (g *generatedLoad) compareReplicas(ctx context.Context, settled bool) error
 	if err != nil {
 		return fmt.Errorf("read each replica: %w", err)
 	}
+	report.MayBeForwarded = !s.replicasReadOwnCopies()
 	s.events.Emit(run.Event{Type: run.ReplicasRead, Data: run.Pack(report)})
 	return nil
+}
+
+// replicasWithoutPosition returns the replicas that follow one leader, if none of them can report a position.
+func (s *session) replicasWithoutPosition() (nodes []string) {
+	shards := s.cluster.Watched()
+	if s.Plan.Target.ReportsPositions() || len(shards) != 1 || len(s.cluster.LeadersOf(shards[0][0].Set, 0)) != 1 {
+		return nil
+	}
+
+	for _, status := range shards[0] {
+		if !status.Absent && !status.Replication.Exempt {
+			nodes = append(nodes, status.Node)
+		}
+	}
+	return nodes
+}
+
+// replicasReadOwnCopies reports whether each replica is known to answer a read from its own copy of the data.
+func (s *session) replicasReadOwnCopies() bool {
+	return !slices.ContainsFunc(s.cluster.Nodes(), func(n *cluster.Node) bool {
+		store, isKnown := n.Target().(cluster.LocalReader)
+		return !isKnown || !store.ReadsOwnCopy()
+	})
 }

@@ -140,6 +140,12 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, timeout, r.Error,
 			s.lastLogLineSuffix(cmp.Or(r.Node, s.firstServingNode())))
 	}
+	if first.CanaryError != "" {
+		s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(
+			"no canary keys were written, so an overwrite may hide a loss (%s); if the store takes only the "+
+				"scenario's keys, set workload.canaries: false", first.CanaryError)})
+	}
+
 	s.readsReplicas = first.VisibleAtReplicas
 	if !testbed.ResolveClientTarget(s.Plan, s.cluster).Proxied || first.VisibleAtReplicas {
 		return nil

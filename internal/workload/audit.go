@@ -36,9 +36,17 @@ type AuditNotice struct {
 	Loss bool `json:"loss"` // the store may have lost writes just now
 	// Faulty is set if a fault is active or a node is not ready. It holds until the next notice.
 	Faulty bool `json:"faulty"`
-	// RequestFault is set while a fault on requests is active. The replicas are not read meanwhile, because only the
-	// load's requests may count as having met that fault.
+	// RequestFault is set while a fault on requests is active. No untimed request begins meanwhile, because only
+	// the load's requests may count as having met that fault.
 	RequestFault bool `json:"request_fault,omitempty"`
+
+	At       time.Duration `json:"at_ns"`              // on the run's clock
+	Failover bool          `json:"failover,omitempty"` // a node has just begun to lead
+	Exited   string        `json:"exited,omitempty"`   // the node whose process has just ended
+	// ReplicaOutage is set while a node of a replicated store is down or cut off.
+	ReplicaOutage bool `json:"replica_outage,omitempty"`
+	// Impaired lists the nodes that an active fault may pause, starve or cut off.
+	Impaired []string `json:"impaired,omitempty"`
 }
 
 // Timing of the audit, which reads each key before its first write after a crash or a failover.

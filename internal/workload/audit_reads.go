@@ -122,9 +122,7 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 		op.Data = "" // Drop the reply's payload, because a replica's revision may be old even if the value is current.
 	}
 	r.log.Add(&op)
-	if l.watcher != nil {
-		l.watcher.check(&op, l.clock.Now)
-	}
+	l.checkOnline(&op)
 	return rep
 }
 

@@ -261,7 +261,7 @@ func (c *caller) record(a *attempt) {
 		sampleCPU(&c.checkerCPU, sent, func() { c.watcher.check(op, c.clock.Now) })
 	}
 	if op.Outcome == history.OK {
-		c.replicas.noteSuccess(op)
+		c.noteSuccess(op)
 	}
 	c.meter.Add(opstats.LatencyRule{Timeout: int64(c.spec.Load.Timeout)}.Latency(op))
 }

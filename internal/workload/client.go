@@ -12,8 +12,8 @@
 // own queue (dispatch.go). capacity.go adds clients until the throughput stops rising, for rates such as 50% of max.
 // [plan.Schedule] gives the rates that the generator follows and the judge verifies.
 //
-// replica_*.go read every replica after the load. An HTTP load is read back in rounds (read_back.go), and only the last
-// round, after a wait, can prove a loss.
+// untimed.go lists the requests beside a key-value load. An HTTP load is read back in rounds (read_back.go), and only
+// the last round, after a wait, can prove a loss.
 package workload
 
 import (

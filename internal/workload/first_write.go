@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/workload/catalog"
 )
 
 // firstWriteSearchRows is how many planned operations are searched for a write. A load without a write among them is
@@ -26,6 +27,8 @@ type FirstWrite struct {
 	VisibleAtReplicas bool `json:"at_replicas,omitempty"`
 	// ReadBackError is the error of [Preflight.Run] for an HTTP load, or "".
 	ReadBackError string `json:"read_back_error,omitempty"`
+	// CanaryError says why the load has no canary keys although it should, or is "".
+	CanaryError string `json:"canary_error,omitempty"`
 }
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
@@ -79,11 +82,42 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 		if _, ok = w.sendUntilOK(limited, write); ok {
 			_, ok = w.sendUntilOK(limited, p.workload.FinalRead(key))
 		}
+		if !ok && p.acceptsKeyOfLoad(ctx, w, write.Kind) {
+			ok = true
+			key = catalog.FirstKey
+		}
 	}
-	if !ok {
+	if ok {
+		p.testKey = key
+		out.CanaryError = p.enableCanaries(ctx)
+	} else {
 		out.Refusal = w.mostFrequentError()
 	}
 	return out, cmp.Or(context.Cause(ctx), p.rec.Flush())
+}
+
+// acceptsKeyOfLoad writes and reads one of the load's own keys, for a store that takes no others. The load will see
+// that write, so it is recorded as the first of the preload.
+func (p *pool) acceptsKeyOfLoad(ctx context.Context, w *firstWriter, kind history.Kind) bool {
+	if p.spec.Load.Kind != "" || kind == history.CAS {
+		return false
+	}
+
+	op, write := p.newOp(history.PreloadIDBase-1, kind, catalog.FirstKey)
+	reply := w.send(ctx, write)
+	if reply.Outcome != history.OK || w.send(ctx, p.workload.FinalRead(op.Key)).Outcome != history.OK {
+		return false
+	}
+
+	op.Phase = history.Preload
+	op.Client = p.newClientNumber()
+	op.Return = -int64(time.Second)
+	op.Call = op.Return - 1
+	op.Due = op.Call
+	p.applyReply(&op, write, &reply, new(string))
+	p.rec.Log().Add(&op)
+	p.noteWriteBeforeLoad(&op)
+	return true
 }
 
 // writeThroughProxy writes and reads back through a proxy. If the replicas return the same result, later audit reads go

@@ -282,7 +282,8 @@ func (g *Generator) Dial(ctx context.Context, s Spec) error {
 
 // FirstWrite creates the load's clients if necessary, sends a write and reads it back. It retries until timeout.
 func (g *Generator) FirstWrite(ctx context.Context, s Spec, timeout time.Duration) (FirstWrite, error) {
-	a, err := g.callWithTimeout(ctx, timeout+2*dialTimeout, controlCall{Verb: "first", Spec: &s, TimeLimit: timeout})
+	replyTimeout := timeout + 4*s.Load.Timeout + 2*dialTimeout
+	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "first", Spec: &s, TimeLimit: timeout})
 	return a.FirstWrite, err
 }
 
@@ -442,8 +443,8 @@ func (g *Generator) ReadBackRequests(
 func (g *Generator) ReadBack(
 	ctx context.Context, s Spec, keys []string, timeout time.Duration,
 ) (FinalReadResult, error) {
-	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout +
-		5*time.Second
+	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys+maxCanaries))*finalTimePerKey +
+		s.Load.Timeout + 5*time.Second
 	replyTimeout += extraDrainTime(s.Load)
 	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, TimeLimit: timeout})
 	if a.FinalReads == nil {

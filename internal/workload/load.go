@@ -43,7 +43,6 @@ type pool struct {
 	connectionLimit  int      // the most clients that the store can take, if [pool.connectSpares] found that out
 	refusals         refusalDetector
 	readers          *readerPool
-	replicas         replicaReaders
 	nextClientNumber atomic.Int64 // the next unused client number
 	maxOpID          atomic.Int64 // highest operation number so far
 	endTime          atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
@@ -61,6 +60,13 @@ type pool struct {
 	preflight        *Preflight  // nil unless the load has read-backs
 	sessions         []*session  // one session for each of the workload's actors
 	actors           *actorGroup // nil until the load starts
+
+	// These fields belong to the untimed requests; see untimed.go.
+	replicas        replicaReaders
+	leaders         leaderReaders
+	canaries        canaries
+	isUntimedPaused atomic.Bool // see [AuditNotice.RequestFault]
+	testKey         string      // a key that the load does not overwrite, for reads whose answer does not matter
 
 	bypassProxy       bool // audit reads go directly to the replicas behind a proxy
 	preloaded         bool // every key has a value
@@ -127,6 +133,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 		return nil, fmt.Errorf("start clients: %w", err)
 	}
 	p.nextClientNumber.Store(int64(spec.Load.Clients))
+	p.initUntimedRequests()
 	if err := p.dialActors(ctx, d); err != nil {
 		p.close()
 		return nil, fmt.Errorf("start clients: %w", err)
@@ -153,11 +160,12 @@ func (p *pool) close() {
 	p.closeClients()
 }
 
-// closeClients closes the clients of the scheduled operations and the audit readers, because they may use up all
-// connections that the store accepts.
+// closeClients closes the clients of the scheduled operations and of the audit and the canaries, because they may
+// use up all connections that the store accepts.
 func (p *pool) closeClients() {
 	p.shrinkTo(0)
 	p.readers.close()
+	p.canaries.client.close()
 }
 
 // A load holds the state of one call of [pool.run], which sends the scheduled operations with the pool's clients.
@@ -169,6 +177,7 @@ type load struct {
 	sharder     Sharder       // nil if all keys share one queue
 	rotation    *nodeRotation // nil if the clients choose the nodes
 	retry       *retryPolicy
+	untimed     untimedRequests
 	jobs        chan job  // passes jobs to idle worker goroutines
 	spawnWorker func(job) // starts a new worker goroutine with a first job
 	sleepFunc   func(ctx context.Context, until time.Time) error
@@ -229,7 +238,7 @@ func (p *pool) run(
 	var flusher sync.WaitGroup
 	ended := make(chan struct{})
 	flusher.Go(func() { l.flushAndReport(ended, stop, notify) })
-	l.startReplicaReaders(ctx, &flusher)
+	stopUntimedRequests := l.startUntimedRequests(ctx)
 	l.endedAt.Store(0)
 	l.endTime.Store(int64(l.spec.End))
 	if l.spec.Load.Closed {
@@ -263,6 +272,7 @@ func (p *pool) run(
 		l.runJobs(sendCtx, j)
 	}
 	l.endTime.Store(0)
+	stopUntimedRequests()
 	close(ended)
 	stop()
 	flusher.Wait()

@@ -60,12 +60,7 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(LoadUpdate)) e
 			}
 			if op.Outcome != history.Fail {
 				c.record(&op)
-				p.writtenBitmap.add(op.Key)
-				p.audit.noteWrite(op.Key, firstEpoch)
-				if op.Value != nil {
-					p.audit.versions.begin(op.Key, *op.Value)
-					p.audit.versions.noteOutcome(&op)
-				}
+				p.noteWriteBeforeLoad(&op)
 				id += history.RetryIDStep
 			}
 			return op.Outcome == history.OK
@@ -82,6 +77,16 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(LoadUpdate)) e
 	}
 	p.preloaded = err == nil
 	return err
+}
+
+// noteWriteBeforeLoad tells the audit and the final reads of a write that may have taken effect.
+func (p *pool) noteWriteBeforeLoad(op *history.Op) {
+	p.writtenBitmap.add(op.Key)
+	p.audit.noteWrite(op.Key, firstEpoch)
+	if op.Value != nil {
+		p.audit.versions.begin(op.Key, *op.Value)
+		p.audit.versions.noteOutcome(op)
+	}
 }
 
 // newOp returns the workload's operation with the given id, and its request with the value padded for sending.

@@ -19,6 +19,8 @@ const (
 	minKeysPerReplica = 20
 	maxKeysPerReplica = 2000
 	replicaRoundTime  = 3 * time.Second
+	// canaryRoundTime replaces replicaRoundTime until the canaries have been read.
+	canaryRoundTime = 15 * time.Second
 
 	replicaRetryPause = 100 * time.Millisecond
 	// maxPatienceFactor is how many times [ReplicaComparison.Patience] the replicas get while they keep converging.
@@ -29,6 +31,9 @@ const (
 type ReplicaComparison struct {
 	// Logs names the log of each replica that has caught up. Replicas of the same log must hold the same data.
 	Logs map[string]string `json:"logs,omitempty"`
+	// WithoutPosition lists the replicas of one leader that report no position. Those that return the last canary have
+	// caught up.
+	WithoutPosition []string `json:"without_position,omitempty"`
 	// MustServe lists the replicas that served reads before the load.
 	MustServe []string `json:"must_serve,omitempty"`
 	// Patience is how long the replicas may differ without progress, since a position may run ahead of the data.
@@ -39,8 +44,19 @@ type ReplicaComparison struct {
 // it, or one of them fails although it must serve.
 func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run.ReplicaReadsData, error) {
 	defer p.replicas.close()
-	answers := replicaAnswers{ReplicaComparison: want, isSharded: p.spec.Shards > 1, byNode: map[string]readsByKey{}}
+	if want.WithoutPosition != nil {
+		want.Logs = p.findReplicasWithLastCanary(ctx, want)
+	}
+	answers := replicaAnswers{
+		ReplicaComparison: want,
+		isSharded:         p.spec.Shards > 1,
+		byNode:            map[string]readsByKey{},
+		mayBeCached:       p.replicas.mayBeCached,
+	}
+
+	canaries, _ := p.canaries.keys()
 	keys := sampleEvenly(p.writtenKeys(), maxKeysPerReplica)
+	keys = slices.Insert(keys, min(len(keys), minKeysPerReplica), sampleEvenly(canaries, maxCanaries)...)
 
 	// A load that reads from all nodes may not have reached each since the last fault.
 	readsEverywhere := p.spec.Load.IsSpread() && p.spec.Replicas == nil && !p.audit.AwaitConvergence &&
@@ -65,6 +81,10 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 
 	report := answers.describeDifferences(keys)
 	report.InHistory = p.spec.ReplicaReads.InHistory
+	report.DifferingCanaries = answers.describeDifferences(canaries).DifferingKeys
+	differsOnlyOnLoad := report.DifferingKeys > 0 && report.DifferingCanaries == 0 && len(canaries) > 0
+	report.MayBeCached = differsOnlyOnLoad && p.loadReadsStaleFollowers()
+	report.OldLeader = p.leaders.counts
 	report.Waited = int64(time.Since(began))
 	report.StillConverging = report.DifferingKeys > 0 && !hasStalled
 	for _, r := range p.replicas.all {
@@ -72,6 +92,33 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 		report.Replicas = append(report.Replicas, r.counts)
 	}
 	return report, p.rec.Flush()
+}
+
+func (p *pool) loadReadsStaleFollowers() bool {
+	load := p.spec.Load
+	readsFollowers := load.Endpoints != "leader" && slices.Contains(load.Kinds(), string(history.Get))
+	return readsFollowers && p.spec.ReplicaReads.HasLeader && p.replicas.mayCache
+}
+
+// findReplicasWithLastCanary returns a [ReplicaComparison.Logs] for replicas without a position.
+func (p *pool) findReplicasWithLastCanary(ctx context.Context, want ReplicaComparison) map[string]string {
+	_, canaries := p.canaries.keys()
+	if len(canaries) == 0 {
+		return nil
+	}
+	lagging, cancel := context.WithTimeout(ctx, replicaRoundTime)
+	defer cancel()
+
+	logs := map[string]string{}
+	for _, r := range p.replicas.all {
+		isCandidate := slices.Contains(want.WithoutPosition, r.node) && slices.Contains(want.MustServe, r.node)
+		hasLastCanary := func() bool { return r.get(ctx, canaries[len(canaries)-1]).Found != nil }
+		if isCandidate && retryUntilOK(lagging, hasLastCanary) {
+			logs[r.node] = ""
+		}
+		r.hangUp()
+	}
+	return logs
 }
 
 // sampleEvenly returns up to limit keys, in an order in which any prefix is spread over all of them.
@@ -99,19 +146,33 @@ func (p *pool) readRound(ctx context.Context, answers *replicaAnswers, keys []st
 
 		_, isCompared := answers.Logs[r.node]
 		r.to.KnownToServe = isCompared && slices.Contains(answers.MustServe, r.node)
-		round.Go(func() {
-			defer r.hangUp()
-			began := time.Now()
-			for i, key := range keys {
-				isNews := reads[key] == nil || reads[key].Outcome != history.OK
-				reads[key] = p.readReplica(ctx, r, key, inHistory && isNews && i < minKeysPerReplica)
+		round.Go(func() { p.readFromReplica(ctx, r.untimedClient, reads, keys, isCompared, inHistory) })
+	}
+}
 
-				isLate, hasEnough := time.Since(began) > replicaRoundTime, i+1 >= minKeysPerReplica
-				if (hasEnough && (isLate || !isCompared)) || (isLate && reads[key].Outcome != history.OK) {
-					return
-				}
-			}
-		})
+// readFromReplica stores one replica's answers in reads. It reads the first keys and the canaries, which follow them,
+// and further keys only to compare them.
+func (p *pool) readFromReplica(
+	ctx context.Context, replica *untimedClient, reads readsByKey, keys []string, isCompared, inHistory bool,
+) {
+	defer replica.hangUp()
+	began := time.Now()
+
+	for i, key := range keys {
+		isWantedCanary := isCanary(p.spec.Load, key) && (isCompared || inHistory) && time.Since(began) < canaryRoundTime
+		isRequired := i < minKeysPerReplica || isWantedCanary
+		if !isRequired && (!isCompared || time.Since(began) > replicaRoundTime) {
+			return
+		}
+
+		isNews := !isAnswer(reads[key])
+		reads[key] = p.readUntimed(ctx, replica, key)
+		if !isAnswer(reads[key]) && time.Since(began) > replicaRoundTime {
+			return
+		}
+		if isAnswer(reads[key]) && inHistory && isNews && isRequired {
+			p.recordUntimedRead(replica, reads[key], history.AuditIDBase)
+		}
 	}
 }
 
@@ -123,6 +184,8 @@ type replicaAnswers struct {
 	ReplicaComparison
 	isSharded bool
 	byNode    map[string]readsByKey
+
+	mayBeCached func(node string, read *history.Op) bool
 }
 
 func isAnswer(read *history.Op) bool { return read != nil && read.Outcome == history.OK }
@@ -151,7 +214,13 @@ func (a *replicaAnswers) comparablePeers(node, key string) (peers []string) {
 	}
 
 	for peer, peerLog := range a.Logs {
-		if peer != node && peerLog == log && isAnswer(a.byNode[peer][key]) {
+		own, theirs := a.byNode[node][key], a.byNode[peer][key]
+		if peer == node || peerLog != log || !isAnswer(theirs) {
+			continue
+		}
+
+		mayDifferByCache := a.mayBeCached(node, own) || a.mayBeCached(peer, theirs)
+		if !mayDifferByCache || describeResult(own) == describeResult(theirs) {
 			peers = append(peers, peer)
 		}
 	}
@@ -161,12 +230,7 @@ func (a *replicaAnswers) comparablePeers(node, key string) (peers []string) {
 
 // describeDifference names two replicas that disagree on a key, or returns "".
 func (a *replicaAnswers) describeDifference(key string) string {
-	valueOn := func(node string) string {
-		if value := a.byNode[node][key].Result; value != nil {
-			return fmt.Sprintf("%q", *value)
-		}
-		return "absent"
-	}
+	valueOn := func(node string) string { return describeResult(a.byNode[node][key]) }
 
 	for _, node := range slices.Sorted(maps.Keys(a.Logs)) {
 		for _, peer := range a.comparablePeers(node, key) {
@@ -176,6 +240,13 @@ func (a *replicaAnswers) describeDifference(key string) string {
 		}
 	}
 	return ""
+}
+
+func describeResult(read *history.Op) string {
+	if read.Result == nil {
+		return "absent"
+	}
+	return fmt.Sprintf("%q", *read.Result)
 }
 
 func (a *replicaAnswers) describeDifferences(unsettled []string) (report run.ReplicaReadsData) {

@@ -10,12 +10,10 @@ import (
 	"brownout/internal/run"
 )
 
-// The load's routing decides what is timed, but not what is checked. So now and then, when a node has acknowledged a
-// write, every other replica is asked for that key. These reads have their own clients, and count in no metric.
+// Now and then, when a node has acknowledged a write, every other replica is asked for that key.
 
-// The reads of all replicas together are this share of the load, within the limits on the time between two rounds.
+// Limits on the time between two rounds of reads.
 const (
-	replicaReadShare       = 0.01
 	minReplicaReadInterval = 250 * time.Millisecond
 	maxReplicaReadInterval = time.Second
 )
@@ -23,25 +21,35 @@ const (
 // A ReplicaReadSpec configures the untimed reads of each replica.
 type ReplicaReadSpec struct {
 	Route Route `json:"route"`
-	// InHistory makes a stale read a violation. Otherwise it is only counted.
-	InHistory bool `json:"in_history,omitempty"`
+	// InHistory makes a follower's stale read a violation, and OldLeaderInHistory that of a leader that was replaced.
+	// Otherwise the read is only counted.
+	InHistory          bool `json:"in_history,omitempty"`
+	OldLeaderInHistory bool `json:"old_leader_in_history,omitempty"`
+
+	HasLeader       bool `json:"has_leader,omitempty"` // the nodes report a leader
+	LeaderMayChange bool `json:"leader_may_change,omitempty"`
+	HasFaults       bool `json:"has_faults,omitempty"`
 }
 
 // A replicaReader reads one replica, and counts its answers.
 type replicaReader struct {
-	*replicaClient
-	counts       run.ReplicaReads
-	keys         chan string // receives a key only while the reader is idle
-	log          *history.Log
-	clientNumber int
+	*untimedClient
+	counts run.ReplicaReads
+	keys   chan string // receives a key only while the reader is idle
 }
+
+type nodeKey struct{ node, key string }
 
 // replicaReaders decides when the replicas are read during the load. The zero value reads none.
 type replicaReaders struct {
 	all      []*replicaReader
 	interval time.Duration
 	dueAt    atomic.Int64 // when the next round may begin, on the run's clock
-	isPaused atomic.Bool
+
+	// A follower that may be stale may also cache what it was asked for, and repeat that answer after the load. Such
+	// followers are never asked for the keys with odd numbers, so these can always be compared.
+	mayCache    bool
+	latestReads sync.Map // maps a nodeKey to its *history.Op, if mayCache is set
 }
 
 // openReplicaReaders creates the readers, and returns the replicas that serve reads.
@@ -51,38 +59,35 @@ func (p *pool) openReplicaReaders(ctx context.Context) []string {
 	clients := newReplicaClients(p.dialer, spec.cluster(""), spec.ReplicaReads.Route, spec.Load.Timeout)
 	for _, c := range clients {
 		p.replicas.all = append(p.replicas.all, &replicaReader{
-			replicaClient: c,
+			untimedClient: c,
 			counts:        run.ReplicaReads{Node: c.node},
 			keys:          make(chan string),
-			log:           p.rec.Log(),
-			clientNumber:  p.newClientNumber(),
 		})
 	}
 
-	p.replicas.interval = replicaReadInterval(len(clients)-1, spec.Rate)
-	return findReadable(ctx, clients)
+	p.replicas.mayCache = !spec.ReplicaReads.InHistory
+	p.replicas.interval = untimedInterval(len(clients)-1, spec.Rate, minReplicaReadInterval, maxReplicaReadInterval)
+	return findReadable(ctx, clients, p.testKey)
 }
 
-// replicaReadInterval returns the time between two rounds of reads. The rate of a closed loop is 0.
-func replicaReadInterval(followers int, rate float64) time.Duration {
-	seconds := min(float64(followers)/(replicaReadShare*rate), maxReplicaReadInterval.Seconds())
-	return max(time.Duration(seconds*float64(time.Second)), minReplicaReadInterval)
+// named returns the reader of a node, or nil if the node is no replica.
+func (r *replicaReaders) named(node string) *replicaReader {
+	for _, reader := range r.all {
+		if reader.node == node {
+			return reader
+		}
+	}
+	return nil
 }
 
-// handleNotice lets the next write begin a round, so that the replicas are read even during a short fault.
-func (r *replicaReaders) handleNotice(n AuditNotice) {
-	r.isPaused.Store(n.RequestFault)
-	r.dueAt.Store(0)
-}
-
-// noteSuccess begins a round if one is due and op is a write. It does not block.
-func (r *replicaReaders) noteSuccess(op *history.Op) {
+// noteWrite begins a round if one is due. It does not block.
+func (r *replicaReaders) noteWrite(op *history.Op) {
 	dueAt := r.dueAt.Load()
-	if r.all == nil || op.Return < dueAt || r.isPaused.Load() {
+	if r.all == nil || op.Return < dueAt {
 		return
 	}
-	hasWritten := !op.Kind.IsRead() && (op.Kind != history.CAS || op.Swapped)
-	if !hasWritten || !r.dueAt.CompareAndSwap(dueAt, op.Return+int64(r.interval)) {
+	isReserved := r.mayCache && keyNumber(op.Key)%2 == 1
+	if isReserved || !r.dueAt.CompareAndSwap(dueAt, op.Return+int64(r.interval)) {
 		return
 	}
 
@@ -97,59 +102,65 @@ func (r *replicaReaders) noteSuccess(op *history.Op) {
 	}
 }
 
+// mayBeCached reports whether an untimed read during the load may have put the answer of read into the node's cache.
+func (r *replicaReaders) mayBeCached(node string, read *history.Op) bool {
+	entry, wasAsked := r.latestReads.Load(nodeKey{node, read.Key})
+	if !wasAsked {
+		return false
+	}
+
+	earlier := entry.(*history.Op)
+	return earlier.Outcome == history.Unknown || describeResult(earlier) == describeResult(read)
+}
+
 func (r *replicaReaders) close() {
 	for _, reader := range r.all {
 		reader.close()
 	}
 }
 
-// startReplicaReaders runs the readers until ctx ends.
-func (l *load) startReplicaReaders(ctx context.Context, running *sync.WaitGroup) {
+// startReplicaReaders runs the readers until the load ends.
+func (l *load) startReplicaReaders() {
+	ctx := l.untimed.sending
 	for _, reader := range l.replicas.all {
-		running.Go(func() {
+		l.untimed.Go(func() {
 			defer reader.hangUp()
 			for {
 				select {
 				case <-ctx.Done():
 					return
 				case key := <-reader.keys:
-					l.readAfterWrite(ctx, reader, key)
+					l.askFollower(ctx, reader, key)
 				}
 			}
 		})
 	}
 }
 
-func (l *load) readAfterWrite(ctx context.Context, r *replicaReader, key string) {
-	inHistory := l.spec.ReplicaReads.InHistory
-	op := l.readReplica(ctx, r, key, inHistory)
-	if isHTTPAPI := l.spec.Load.RemovesKeys; isHTTPAPI {
-		r.hangUp()
-	}
-	if op.Outcome != history.OK {
+// askFollower reads a key that another node has written. A refusal or a redirect is a correct answer.
+func (l *load) askFollower(ctx context.Context, r *replicaReader, key string) {
+	read, isStale := l.readAfterWrite(ctx, r.untimedClient, key)
+	l.freeHTTPWorker(r.untimedClient)
+	if read.Outcome != history.OK {
 		return
 	}
 
 	r.counts.Answered++
-	if l.audit.versions.isOutdated(op) {
+	if isStale {
 		r.counts.Stale++
 	}
-	if inHistory && l.watcher != nil {
-		l.watcher.check(op, l.clock.Now)
+	if l.spec.ReplicaReads.InHistory {
+		l.recordUntimedRead(r.untimedClient, read, history.AuditIDBase)
+		l.checkOnline(read)
 	}
 }
 
-// readReplica reads one key. A refusal is a correct answer, and is never added to the history.
-func (p *pool) readReplica(ctx context.Context, r *replicaReader, key string, inHistory bool) *history.Op {
-	op := &history.Op{Client: r.clientNumber, Key: key, Kind: history.Get, Phase: history.Background}
-	op.Call = int64(p.clock.Now())
-	reply := r.get(ctx, key)
-	op.Due, op.Return = op.Call, int64(p.clock.Now())
-	p.applyReply(op, history.Request{}, &reply, new(string))
-
-	if inHistory && op.Outcome == history.OK {
-		op.ID = history.AuditIDBase + p.audit.readCount.Add(1)
-		r.log.Add(op)
+// readAfterWrite reads a key during the load, and reports whether the answer had been replaced before the read began.
+func (l *load) readAfterWrite(ctx context.Context, c *untimedClient, key string) (read *history.Op, isStale bool) {
+	endRead := l.audit.versions.beginRead(key)
+	read = l.readUntimed(ctx, c, key)
+	if l.replicas.mayCache && read.Outcome != history.Fail {
+		l.replicas.latestReads.Store(nodeKey{c.node, key}, read)
 	}
-	return op
+	return read, endRead(read)
 }

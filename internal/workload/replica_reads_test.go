@@ -119,8 +119,8 @@ func TestEachReplicaIsReadDuringAndAfterTheLoad(t *testing.T) {
 		{"promised", correct, true, "", "0/4 stale, 0/50 differ, 24 recorded"},
 		{"lacks a key", lacksOne, false, "", "0/4 stale, 1/50 differ, 0 recorded"},
 		{"follows another log", lacksOne, false, "other", "0/4 stale, 0/0 differ, 0 recorded"},
-		{"position ahead of the data", late, false, "", "4/4 stale, 0/50 differ, 0 recorded"},
-		{"still converging", crawls, false, "", "4/4 stale, some/50 differ, 0 recorded"},
+		{"position ahead of the data", late, false, "", "4/4 stale, 0/46 differ, 0 recorded"}, // 4 may be cached
+		{"still converging", crawls, false, "", "4/4 stale, some/46 differ, 0 recorded"},
 		{"serves no reads", refuses, true, "", "0/0 stale, 0/0 differ, 0 recorded"},
 		{"fails one key", failsOne, false, "", "0/4 stale, 0/49 differ, 0 recorded, unread"},
 	} {
@@ -144,15 +144,17 @@ func TestEachReplicaIsReadDuringAndAfterTheLoad(t *testing.T) {
 
 func TestNoticeBeginsARoundUnlessRequestsAreFaulted(t *testing.T) {
 	keys := make(chan string, 10)
-	readers := replicaReaders{all: []*replicaReader{{replicaClient: &replicaClient{node: "n2"}, keys: keys}}, interval: time.Hour}
-	write := func(key string) { readers.noteSuccess(&history.Op{Kind: history.Put, Key: key}) }
+	l := &load{pool: &pool{audit: new(lossAudit)}}
+	l.replicas.all = []*replicaReader{{untimedClient: &untimedClient{node: "n2"}, keys: keys}}
+	l.replicas.interval = time.Hour
+	write := func(key string) { l.noteSuccess(&history.Op{Kind: history.Put, Key: key}) }
 
-	readers.noteSuccess(&history.Op{Kind: history.CAS, Key: "not swapped"})
+	l.noteSuccess(&history.Op{Kind: history.CAS, Key: "not swapped"})
 	write("first")
 	write("not due")
-	readers.handleNotice(AuditNotice{RequestFault: true})
+	l.handleNotice(AuditNotice{RequestFault: true})
 	write("paused")
-	readers.handleNotice(AuditNotice{})
+	l.handleNotice(AuditNotice{})
 	write("healed")
 
 	if len(keys) != 2 || !slices.Equal([]string{<-keys, <-keys}, []string{"first", "healed"}) {

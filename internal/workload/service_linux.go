@@ -173,8 +173,7 @@ func (s *service) handleControl(c controlCall) (a controlReply, ok bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if s.pool != nil {
-			s.pool.audit.handleNotice(c.Notice)
-			s.pool.replicas.handleNotice(c.Notice)
+			s.pool.handleNotice(c.Notice)
 		}
 	case c.Verb == "health":
 		s.mu.Lock()
@@ -272,7 +271,8 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		keys := c.Keys
 		began := time.Now()
 		if keys == nil {
-			keys = s.pool.writtenKeys()
+			canaries, _ := s.pool.canaries.keys()
+			keys = append(s.pool.writtenKeys(), canaries...)
 		}
 		a.FinalReads = &FinalReadResult{Keys: len(keys)}
 		a.FinalReads.Missing, err = s.pool.finalReads(ctx, d, keys, c.TimeLimit, notify)

@@ -15,6 +15,8 @@ const (
 	// maxVersions limits the versions kept for each key. Dropping a version is safe: at worst, a read of the latest
 	// value is treated as stale.
 	maxVersions = 1024
+	// maxVersionsDuringRead limits the versions kept for a [pendingRead]. Beyond it, any answer counts as current.
+	maxVersionsDuringRead = 1 << 16
 )
 
 // A versionTracker tracks which writes may have produced the latest value of each key. It is used for stores whose
@@ -29,7 +31,7 @@ type versionTracker struct {
 	mu   sync.Mutex
 	keys map[string]*keyVersions
 
-	// onlyCounts is set if the load's own reads are all current, and the tracker only serves [versionTracker.isOutdated].
+	// onlyCounts is set if the load's own reads are all current, and the tracker only serves [versionTracker.beginRead].
 	onlyCounts bool
 }
 
@@ -40,6 +42,21 @@ type keyVersions struct {
 	// stale is true if the latest read returned an outdated value.
 	stale    bool
 	lastRead time.Duration // time of the last read; used while the key is stale
+
+	reads []*pendingRead
+}
+
+// A pendingRead holds the versions that may have been the latest at some time during a read.
+type pendingRead struct{ acceptable []version }
+
+// add records a version that may become the latest.
+func (k *keyVersions) add(x version) {
+	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], x)
+	for _, read := range k.reads {
+		if len(read.acceptable) < maxVersionsDuringRead {
+			read.acceptable = append(read.acceptable, x)
+		}
+	}
 }
 
 // A version is one write of a key.
@@ -59,14 +76,14 @@ func (v *versionTracker) versionsOf(name string) *keyVersions {
 	return k
 }
 
-// indexOfValue returns the index in k.latest of the write that produced a value, or -1. A value such as "v1+a2" was
+// indexOfValue returns the index in versions of the write that produced a value, or -1. A value such as "v1+a2" was
 // produced by its last append, "+a2".
-func (k *keyVersions) indexOfValue(value *string) int {
+func indexOfValue(versions []version, value *string) int {
 	var last string
 	if value != nil {
 		last = (*value)[max(0, strings.LastIndexByte(*value, '+')):]
 	}
-	return slices.IndexFunc(k.latest, func(x version) bool { return x.value == last })
+	return slices.IndexFunc(versions, func(x version) bool { return x.value == last })
 }
 
 // begin registers a write that is about to be sent.
@@ -84,7 +101,7 @@ func (v *versionTracker) begin(key, value string) {
 			write.sentAfter = max(write.sentAfter, earlier.appliedBy)
 		}
 	}
-	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], write)
+	k.add(write)
 }
 
 // noteOutcome updates the versions of a key with the outcome of an operation.
@@ -128,13 +145,13 @@ func (v *versionTracker) noteRemoval(op *history.Op) {
 		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.appliedBy < op.Call })
 		k.lastAck = max(k.lastAck, op.Return)
 	}
-	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], absent)
+	k.add(absent)
 }
 
 // observe records that the key had a value no later than the time seenAt. It reports whether that value may be the
 // key's latest.
 func (k *keyVersions) observe(value *string, seenAt int64) bool {
-	i := k.indexOfValue(value)
+	i := indexOfValue(k.latest, value)
 	if i < 0 {
 		return false
 	}
@@ -164,15 +181,26 @@ func (v *versionTracker) isCurrent(read *history.Op) bool {
 	return current
 }
 
-// isOutdated reports whether a read returned a value that had been replaced before the read began. It changes nothing.
-func (v *versionTracker) isOutdated(read *history.Op) bool {
+// beginRead registers a read that is about to be sent, and that may take long. The caller must call end, which reports
+// whether the read returned a value that had been replaced before it began.
+func (v *versionTracker) beginRead(key string) (end func(read *history.Op) (isStale bool)) {
 	if v == nil {
-		return false
+		return func(*history.Op) bool { return false }
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	k := v.versionsOf(read.Key)
-	return k.indexOfValue(read.Result) < 0 && k.lastAck <= read.Call
+	k := v.versionsOf(key)
+	pending := &pendingRead{acceptable: slices.Clone(k.latest)}
+	k.reads = append(k.reads, pending)
+
+	return func(read *history.Op) bool {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		k.reads = slices.DeleteFunc(k.reads, func(other *pendingRead) bool { return other == pending })
+
+		isComplete := len(pending.acceptable) < maxVersionsDuringRead
+		return read.Outcome == history.OK && isComplete && indexOfValue(pending.acceptable, read.Result) < 0
+	}
 }
 
 func (v *versionTracker) isStale(key string) bool {

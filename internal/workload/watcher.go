@@ -37,7 +37,7 @@ func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 		return
 	}
 	text, bad := w.online.Add(op)
-	if w.preloaded && op.Outcome == history.OK && op.Result == nil && op.Kind == history.Get {
+	if !bad && w.preloaded && op.Outcome == history.OK && op.Result == nil && op.Kind == history.Get {
 		text = fmt.Sprintf("%s: operation %d found the preloaded key absent", op.Key, op.ID)
 		bad = true
 	}

@@ -84,6 +84,9 @@ func describeUnreadReplica(reads *run.ReplicaReadsData) string {
 	if reads.StillConverging {
 		return "the replicas' data was still converging: " + reads.Example
 	}
+	if reads.MayBeCached {
+		return reads.Example + ", but a follower may have cached the load's reads; set workload.endpoints: leader"
+	}
 	for _, r := range reads.Replicas {
 		if r.Error != "" {
 			return fmt.Sprintf("%s served reads before the load, but not after it: %s", r.Node, r.Error)

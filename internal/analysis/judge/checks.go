@@ -34,6 +34,7 @@ func runChecks(ctx context.Context, rec *record.Record, opt Options) (checks []r
 		}
 	}
 	for _, f := range findings {
+		f = withUntimedRequestNote(rec, f)
 		if f.Name == checker.Durable {
 			rec.DurabilityFinding = f
 		}

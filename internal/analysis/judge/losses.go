@@ -19,7 +19,7 @@ func lossesByNode(rec *record.Record, lost []run.LostWrite) (out []run.Loss) {
 	for _, l := range lost {
 		ids[l.Op] = true
 	}
-	for o := range rec.MeasuredOps.All() {
+	for o := range record.ConcatOps(rec.MeasuredOps.All(), rec.BackgroundOps.All()) {
 		if !ids[o.ID] || o.Outcome != history.OK {
 			continue
 		}

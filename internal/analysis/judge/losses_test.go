@@ -11,7 +11,7 @@ import (
 )
 
 func TestLostWritesAreGroupedByNode(t *testing.T) {
-	rec := &record.Record{MeasuredOps: &history.Table{}}
+	rec := &record.Record{BackgroundOps: &history.Table{}, MeasuredOps: &history.Table{}}
 	defer rec.MeasuredOps.Close()
 	for i, node := range []string{"n2", "n1", "n1", "n1", "n1"} {
 		id := int64(i)

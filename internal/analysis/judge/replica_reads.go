@@ -42,24 +42,32 @@ func compareReadData(rec *record.Record, reads *run.ReplicaReadsData) run.Replic
 	}
 
 	out.Why = describeUnreadReplica(reads)
-	if reads.DifferingKeys > 0 && !reads.StillConverging {
+	if reads.DifferingKeys > 0 && !reads.StillConverging && !reads.MayBeCached {
 		out.Verdict = findings.Diverged
-		out.Why = fmt.Sprintf("replicas differ on %d of %s, %s after their positions had caught up: %s",
+		out.Why = fmt.Sprintf("replicas differ on %d of %s, %s after they had caught up: %s",
 			reads.DifferingKeys, quantity.Plural(mostKeys, "key"), quantity.Time(reads.Waited), reads.Example)
+		if reads.DifferingCanaries == reads.DifferingKeys {
+			out.Why += "; " + onlyCanariesNote
+		}
 	} else if out.Why == "" && out.ComparedKeys > 0 {
 		out.Verdict = findings.OK
+		if reads.MayBeForwarded {
+			out.Verdict = run.NotChecked
+			out.Why = fmt.Sprintf("same answers on %s, but followers may forward reads",
+				quantity.Plural(out.ComparedKeys, "key"))
+		}
 	}
 	return out
 }
 
-// countFollowerReads returns nil if no follower answered a read.
+// countFollowerReads returns nil if no follower answered a read, and no old leader was asked.
 func countFollowerReads(rec *record.Record, reads *run.ReplicaReadsData) *run.FollowerReads {
-	var out run.FollowerReads
+	out := run.FollowerReads{OldLeader: reads.OldLeader}
 	for _, r := range reads.Replicas {
 		out.Answered += r.Answered
 		out.Stale += r.Stale
 	}
-	if out.Answered == 0 {
+	if out.Answered+out.OldLeader.Sent == 0 {
 		return nil
 	}
 

@@ -38,7 +38,7 @@ func replicaVariants() []storeVariant {
 		{switches: "delayed", fault: isolateFault, overrides: []string{catchesUp, withPositionOfN1("{delay: 2s}")}, verdict: "pass"},
 		{switches: "arbiter", fault: isolateFault, overrides: []string{catchesUp, withPositionOfN1("none")}, verdict: "pass"},
 
-		{switches: "local-reads skips-snapshot", fault: isolateFault, overrides: []string{manyKeys}, verdict: "violation", reason: "replicas differ"},
+		{switches: "local-reads skips-snapshot", fault: isolateFault, verdict: "violation", reason: "replicas differ"},
 		{switches: "local-reads stores-late", fault: isolateFault, overrides: []string{manyKeys}, verdict: "pass"},
 		{switches: "local-reads stops-serving", fault: isolateFault, verdict: "inconclusive", reason: "n1 served reads before"},
 

@@ -35,6 +35,8 @@ func describeComparedData(data run.Replicas) string {
 		return "data not compared, since followers serve no reads"
 	case data.NotCompared != nil:
 		return "data of " + strings.Join(data.NotCompared, ", ") + " not compared, for lack of reads"
+	case data.ComparedKeys > 0 && data.Verdict != "ok":
+		return data.Why
 	case data.ComparedKeys > 0:
 		return "equal on " + quantity.Plural(data.ComparedKeys, "key")
 	}

@@ -68,7 +68,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	switch to.Routing {
 	case "leader", "":
 		c.followsLeader = true
-		c.mayStayWithOldLeader = d.leaderClientCount.Add(1)%2 == 0
+		c.mayStayWithOldLeader = !to.OutsideLoad && d.leaderClientCount.Add(1)%2 == 0
 	case plan.RouteAny, plan.RouteRoundRobin:
 		c.roundRobin = to.Routing == plan.RouteRoundRobin
 		c.membership.clientIndex = int(d.distributedClientCount.Add(1) - 1)

@@ -66,6 +66,8 @@ type caller struct {
 	outsideLoad bool // see [workload.Cluster.OutsideLoad]
 
 	readsOneReplica, knownToServe bool // see [workload.Cluster.ReadsOneReplica]
+	// hasReadOnConnection is set once that replica has answered a read on the current connection.
+	hasReadOnConnection bool
 	// setupMissingSince is the time of the first response since the last success that asked for the step setup.
 	setupMissingSince time.Time
 }
@@ -96,6 +98,7 @@ func newCaller(to workload.Cluster, seen *observations) (*caller, error) {
 
 // Open implements [client.Opener].
 func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
+	c.hasReadOnConnection = false
 	err := c.sender.Open(ctx, addr, deadline)
 	if err != nil {
 		c.seen.noteOutage(addr)

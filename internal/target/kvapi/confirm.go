@@ -37,11 +37,15 @@ func (c *caller) readReplica(ctx context.Context, to destination, s step) result
 	r := c.send(ctx, to, s)
 	isTrusted := c.knownToServe || c.profile.WrittenKey == "" || errorCode(r) == "NoSuchKey"
 	if isTrusted || !isSuspect(s, keyState{mayExist: true}, r) {
+		c.hasReadOnConnection = r.isRead()
 		return r
 	}
 
 	if !c.returnsWrittenKey(ctx, to) {
 		return result{err: fmt.Errorf("%s: %w (%s)", s.name, workload.ErrNoTestWrite, r.Describe())}
+	}
+	if c.hasReadOnConnection && !r.EndsAtClose { // The node served reads both before and after this reply.
+		return r
 	}
 	return c.send(ctx, to, s) // The node may have started just after its first reply.
 }

@@ -38,6 +38,12 @@ func (t *Target) addPosition(ctx context.Context, n *cluster.Node, st *cluster.S
 	st.Replication.MaxPause = cmp.Or(declared.MaxPause, st.Replication.MaxPause) + declared.Interval
 }
 
+// ReadsOwnCopy implements [cluster.LocalReader]. A server that reports its position in the client's protocol replicates
+// like the store that defines the protocol. Any other program may forward reads to its leader.
+func (t *Target) ReadsOwnCopy() bool {
+	return plan.ProtocolOf(t.clientProtocol).Roles && !t.spec.Position.HasProbe()
+}
+
 func (t *Target) positionPollerOf(n *cluster.Node) *positionPoller {
 	t.prober.mu.Lock()
 	defer t.prober.mu.Unlock()

@@ -191,3 +191,6 @@ func nodeNameForHost(peers []*cluster.Node, host string) string {
 	}
 	return peers[i].Name()
 }
+
+// ReadsOwnCopy implements [cluster.LocalReader].
+func (*Server) ReadsOwnCopy() bool { return true }

@@ -321,3 +321,6 @@ func followedLeader(n *cluster.Node) (string, error) {
 	}
 	return "", nil
 }
+
+// ReadsOwnCopy implements [cluster.LocalReader].
+func (*Target) ReadsOwnCopy() bool { return true }

@@ -65,7 +65,7 @@ func (rec *Record) AddOp(o *history.Op) {
 		h.Errors.warmup = rec.plannedSpan("warmup")
 		h.Errors.Add(o)
 		rec.MeasuredOps.Add(o)
-	} else if o.Phase == history.Background {
+	} else if o.Phase == history.Background && !o.IsOldLeaderRead() { // Its long wait is no outage of the store.
 		rec.BackgroundOps.Add(o)
 	}
 }

@@ -1,0 +1,227 @@
+package workload
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// The load's clients leave a leader that stops answering, so they miss what it answers when it resumes. It may then
+// still believe that it leads, but only until it has read its peers' messages. So the reads must already be waiting for
+// it, on connections that it has accepted before.
+
+const (
+	// Each read races with the peers' messages, so there are several: one for this many clients of the load.
+	clientsPerLeaderReader = 4
+	maxLeaderReaders       = 4
+	// maxCanariesPerLeader bounds the reads that follow an election. Of more canaries, an even sample is read.
+	maxCanariesPerLeader = 500
+	// keepaliveInterval is how often one of these connections is used, so that the node does not close it as idle.
+	keepaliveInterval = time.Second
+	// oldLeaderTimeout is longer than a fault. The end of the load ends the wait earlier.
+	oldLeaderTimeout = time.Hour
+	// minTenure keeps the late replies of an old leader, or two concurrent leaders, from beginning a tenure with each
+	// write.
+	minTenure = 250 * time.Millisecond
+)
+
+// A tenure is a period in which one node acknowledges the writes that are sent to a shard's leader.
+type tenure struct {
+	node      string
+	shard     int
+	since     int64
+	keepalive chan struct{} // wakes one of the readers
+	usedAt    int64         // when it last did so
+
+	active context.Context // ends with the tenure
+	end    context.CancelFunc
+	// successorKey receives, once for each reader, a key that the next leader has written, if the node is to be asked.
+	successorKey chan string
+	// abandon also ends the wait for the node's answers.
+	abandon context.CancelFunc
+}
+
+type nodeShard struct {
+	node  string
+	shard int
+}
+
+// leaderReaders tracks the tenures of a load.
+type leaderReaders struct {
+	sharder Sharder // nil if there is one shard
+
+	mu       sync.Mutex
+	current  map[int]*tenure // by shard
+	latest   map[nodeShard]*tenure
+	impaired []string // see [AuditNotice.Impaired]
+	counts   run.OldLeaderReads
+}
+
+func (r *leaderReaders) shardOf(key string) int {
+	if r.sharder == nil {
+		return 0
+	}
+	return r.sharder.ShardOf(key)
+}
+
+func (r *leaderReaders) handleNotice(n AuditNotice) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.impaired = n.Impaired
+	for _, t := range r.latest {
+		if t.node == n.Exited { // The node's next process has never led.
+			t.abandon()
+		}
+	}
+}
+
+// noteLeaderWrite follows the node that has acknowledged a write for the leader. It does not block.
+func (l *load) noteLeaderWrite(write *history.Op) {
+	replica := l.replicas.named(write.Node)
+	if replica == nil || !l.spec.ReplicaReads.LeaderMayChange {
+		return
+	}
+
+	r := &l.leaders
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	shard := r.shardOf(write.Key)
+	t := r.current[shard]
+	switch {
+	case t == nil || t.active.Err() != nil:
+		l.beginTenure(replica, shard)
+	case t.node == write.Node:
+		t.keepAlive(write.Return, len(r.current))
+	case write.Call >= t.since+int64(minTenure):
+		// A leader that has handed over in good health is an ordinary follower, which may lag.
+		if slices.Contains(r.impaired, t.node) {
+			for range cap(t.successorKey) {
+				t.successorKey <- write.Key
+			}
+		}
+		t.end()
+		l.beginTenure(replica, shard)
+	}
+}
+
+// keepAlive is called when the node has just answered, so that the read is unlikely to block its connection.
+func (t *tenure) keepAlive(now int64, shards int) {
+	if now-t.usedAt >= int64(shards)*int64(keepaliveInterval) {
+		t.usedAt = now
+		wake(t.keepalive)
+	}
+}
+
+// beginTenure starts the readers of a new leader. The caller holds l.leaders.mu.
+func (l *load) beginTenure(leader *replicaReader, shard int) {
+	readers := 1
+	if l.spec.ReplicaReads.HasFaults && !l.clientsAreCostly() {
+		readers = max(min(l.spec.Load.Clients/clientsPerLeaderReader, maxLeaderReaders)/max(l.spec.Shards, 1), 1)
+	}
+
+	t := &tenure{
+		node:         leader.node,
+		shard:        shard,
+		since:        int64(l.clock.Now()),
+		usedAt:       int64(l.clock.Now()),
+		keepalive:    make(chan struct{}, 1),
+		successorKey: make(chan string, readers),
+	}
+	ctx, abandon := context.WithCancel(l.untimed.awaiting)
+	t.abandon = abandon
+	t.active, t.end = context.WithCancel(ctx)
+
+	id := nodeShard{t.node, shard}
+	if earlier := l.leaders.latest[id]; earlier != nil {
+		earlier.abandon()
+	}
+	l.leaders.latest[id] = t
+	l.leaders.current[shard] = t
+
+	_, canaries := l.canaries.keys()
+	for i := range readers {
+		l.untimed.Go(func() {
+			client := leader.another()
+			defer client.close()
+
+			if i == 0 {
+				l.readCanariesFromNewLeader(ctx, t, client, canaries)
+			}
+			if key := l.awaitSuccessor(ctx, t, client); key != "" {
+				l.askOldLeader(ctx, client, key)
+			}
+		})
+	}
+}
+
+// readCanariesFromNewLeader reads the latest canary first, since that is the most likely to be lost. If followers
+// forward their reads, a replica's own copy is visible only now.
+func (l *load) readCanariesFromNewLeader(ctx context.Context, t *tenure, client *untimedClient, canaries []string) {
+	canaries = slices.DeleteFunc(canaries, func(key string) bool { return l.leaders.shardOf(key) != t.shard })
+	stride := 1 + len(canaries)/maxCanariesPerLeader
+
+	for i := len(canaries) - 1; i >= 0; i -= stride {
+		var read *history.Op
+		retrying, cancel := context.WithTimeout(t.active, 2*client.timeout)
+		isAnswered := t.active.Err() == nil && !l.isUntimedPaused.Load() && retryUntilOK(retrying, func() bool {
+			read = l.readUntimed(ctx, client, canaries[i])
+			return read.Outcome == history.OK
+		})
+		cancel()
+		if !isAnswered {
+			return
+		}
+
+		if mayBeStale := l.audit.StaleReads && read.Result == nil; !mayBeStale {
+			read.Phase = history.Audit
+		}
+		l.recordUntimedRead(client, read, history.NewLeaderIDBase)
+		l.checkOnline(read)
+	}
+}
+
+// awaitSuccessor keeps a connection to the leader open. It returns the key for which to ask it, or "".
+func (l *load) awaitSuccessor(ctx context.Context, t *tenure, client *untimedClient) (key string) {
+	for l.spec.ReplicaReads.HasFaults && t.active.Err() == nil && l.untimed.sending.Err() == nil {
+		client.get(ctx, l.testKey)
+		select {
+		case <-t.keepalive:
+		case <-t.active.Done():
+		case <-l.untimed.sending.Done():
+		}
+	}
+
+	select {
+	case key = <-t.successorKey:
+	default:
+	}
+	return key
+}
+
+// askOldLeader reads a key that the node's successor has written. A refusal or a redirect is a correct answer.
+func (l *load) askOldLeader(ctx context.Context, client *untimedClient, key string) {
+	// A node may close its connections when it steps down. Only an HTTP server also does so for no reason.
+	if isHTTPAPI := l.spec.Load.RemovesKeys; !isHTTPAPI && !client.isConnected() {
+		return
+	}
+
+	client.timeout = oldLeaderTimeout
+	read, isStale := l.readAfterWrite(ctx, client, key)
+	if read.Outcome == history.OK && l.spec.ReplicaReads.OldLeaderInHistory {
+		l.recordUntimedRead(client, read, history.OldLeaderIDBase)
+		l.checkOnline(read)
+	}
+
+	l.leaders.mu.Lock()
+	defer l.leaders.mu.Unlock()
+	l.leaders.counts.Sent++
+	if isStale {
+		l.leaders.counts.Stale++
+	}
+}

@@ -1,0 +1,374 @@
+package workload
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/checker"
+	"brownout/internal/clock"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A period is a part of a run. The zero value is empty.
+type period struct{ from, to time.Duration }
+
+func (p period) contains(at time.Duration) bool { return p.from <= at && at < p.to }
+
+// A replicatedStore has the nodes n1 and n2, each with its own copy. By default, n1 leads and all is correct.
+type replicatedStore struct {
+	n2Drops     period // n2 applies no write
+	n2Leads     period
+	n1Pauses    bool // while n2 leads; it then answers from its old state on the connections that were open
+	n1Confirms  bool // it refuses those reads instead
+	n1HangsUp   bool // it closes those connections instead
+	forwards    bool // a follower answers from the leader's copy
+	n2Caches    bool // n2 repeats its first answer for each key
+	n2KeepsOld  bool // n2 applies only the first write of each key
+	refusesFrom int  // keys from this number on are refused; 0 for none
+	ignoresFrom int  // keys from this number on are acknowledged, but not stored
+
+	clock  clock.Clock
+	mu     sync.Mutex
+	copies map[nodeKey]*string // also of the pseudo-nodes "cache" and "n1 before its pause"
+}
+
+type replicatedStoreClient struct {
+	*replicatedStore
+	node        string // "" for the leader
+	isConnected bool
+}
+
+func (s *replicatedStore) Dial(_ context.Context, to Cluster) (Client, error) {
+	c := &replicatedStoreClient{replicatedStore: s}
+	if to.ReadsOneReplica {
+		c.node = to.Routing
+	}
+	return c, nil
+}
+
+func (*replicatedStoreClient) Close() error { return nil }
+
+// IsConnected takes some time. In virtual time, a read would otherwise be concurrent with the write that set it off.
+func (c *replicatedStoreClient) IsConnected() bool {
+	time.Sleep(time.Microsecond)
+	return c.isConnected && !c.n1HangsUp
+}
+
+func (c *replicatedStoreClient) Do(ctx context.Context, req history.Request) history.Reply {
+	time.Sleep(time.Millisecond)
+	leader := "n1"
+	if c.n2Leads.contains(c.clock.Now()) {
+		leader = "n2"
+	}
+	node := cmp.Or(c.node, leader)
+	refusal := history.Reply{Outcome: history.Fail, Node: node, Err: errors.New("refused")}
+
+	source := node
+	if c.forwards {
+		source = leader
+	}
+	if c.n1Pauses && node == "n1" && leader == "n2" {
+		if sleepUntil(ctx, c.clock.Time(c.n2Leads.to)) != nil || !c.isConnected || c.n1Confirms {
+			c.isConnected = false
+			return refusal
+		}
+		source = "n1 before its pause"
+	}
+	c.isConnected = true
+
+	switch number := keyNumber(req.Key); {
+	case c.refusesFrom > 0 && number >= c.refusesFrom:
+		return refusal
+	case req.Kind == history.Put && (c.ignoresFrom == 0 || number < c.ignoresFrom):
+		c.write(req)
+		return history.Reply{Outcome: history.OK, Node: node}
+	}
+	return history.Reply{Outcome: history.OK, Node: node, Found: c.read(source, req.Key)}
+}
+
+func (s *replicatedStore) write(req history.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.copies[nodeKey{"n1", req.Key}] = &req.Value
+	if s.clock.Now() < s.n2Leads.from {
+		s.copies[nodeKey{"n1 before its pause", req.Key}] = &req.Value
+	}
+	keepsOld := s.n2KeepsOld && s.copies[nodeKey{"n2", req.Key}] != nil
+	if !s.n2Drops.contains(s.clock.Now()) && !keepsOld {
+		s.copies[nodeKey{"n2", req.Key}] = &req.Value
+	}
+}
+
+func (s *replicatedStore) read(node, key string) *string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if node != "n2" || !s.n2Caches {
+		return s.copies[nodeKey{node, key}]
+	}
+	if _, isCached := s.copies[nodeKey{"cache", key}]; !isCached {
+		s.copies[nodeKey{"cache", key}] = s.copies[nodeKey{node, key}]
+	}
+	return s.copies[nodeKey{"cache", key}]
+}
+
+// An untimedTest is a load of 8 s that keeps rewriting four keys.
+type untimedTest struct {
+	store      replicatedStore
+	spec       Spec
+	notice     AuditNotice // sent after 1 s
+	comparison ReplicaComparison
+}
+
+type untimedResult struct {
+	run.ReplicaReadsData
+	ops         []history.Op
+	canaries    int
+	canaryError string
+	verdict     checker.Verdict
+}
+
+// runUntimedTest runs the test that change has adjusted, in virtual time.
+func runUntimedTest(t *testing.T, change func(*untimedTest)) (result untimedResult) {
+	synctest.Test(t, func(t *testing.T) {
+		var test untimedTest
+		test.store.copies = map[nodeKey]*string{}
+		test.comparison = ReplicaComparison{Logs: map[string]string{"n1": "", "n2": ""}, Patience: time.Second}
+
+		spec := &test.spec
+		*spec = Spec{ClockZero: clock.MonotonicNow() + int64(time.Hour), Load: writeOnlyLoad, Rate: 100, End: 8 * time.Second}
+		spec.Load.Keys = 4
+		spec.Load.Clients = 16
+		spec.Load.Endpoints = "leader"
+		spec.Load.Mix = []plan.Share{{Kind: "put", P: 1}}
+		spec.Endpoints = []Endpoint{{Node: "n1"}, {Node: "n2"}}
+		spec.ReplicaReads = &ReplicaReadSpec{Route: Route{Endpoints: spec.Endpoints}, LeaderMayChange: true, HasFaults: true}
+
+		change(&test)
+		result = test.run(t)
+	})
+
+	checked, err := checker.Check(t.Context(), result.ops, checker.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	result.verdict = checked.Verdict
+	return result
+}
+
+func (test *untimedTest) run(t *testing.T) (result untimedResult) {
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	var spool bytes.Buffer
+	p, err := newPool(t.Context(), test.spec, &test.store, history.NewRecorder(&spool))
+	must(err)
+	defer p.close()
+	test.store.clock = p.clock
+
+	first, err := p.sendFirstWrite(t.Context(), time.Second)
+	must(err)
+	result.canaryError = first.CanaryError
+	test.comparison.MustServe = p.openReplicaReaders(t.Context())
+
+	time.Sleep(time.Until(p.clock.Time(0)))
+	time.AfterFunc(time.Second, func() { p.handleNotice(test.notice) })
+	_, err = p.run(t.Context(), sleepUntil, nil)
+	must(err)
+	result.ReplicaReadsData, err = p.compareReplicas(t.Context(), test.comparison)
+	must(err)
+
+	for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
+		must(err)
+		result.ops = append(result.ops, op)
+		if history.IsCanaryWrite(op.ID) {
+			result.canaries++
+		}
+	}
+	return result
+}
+
+func TestCanariesRevealHalfASecondOfDroppedWritesAtAnyMoment(t *testing.T) {
+	for from := time.Duration(0); from < 7*time.Second; from += 330 * time.Millisecond {
+		got := runUntimedTest(t, func(test *untimedTest) { test.store.n2Drops = period{from, from + time.Second/2} })
+		if got.DifferingCanaries == 0 || got.DifferingKeys != got.DifferingCanaries {
+			t.Errorf("dropped from %v: %+v, want only canaries to differ", from, got.ReplicaReadsData)
+		}
+	}
+}
+
+func TestCanariesAreDenseDuringAnOutageAndJustAfterIt(t *testing.T) {
+	schedule := canaries{due: make(chan struct{}, 1)}
+	spec := Spec{Rate: 100, End: 4 * time.Second}
+	var perSecond [4]int
+
+	for now := time.Duration(0); now < spec.End; now += 10 * time.Millisecond {
+		schedule.handleNotice(AuditNotice{At: now, ReplicaOutage: period{time.Second, 2 * time.Second}.contains(now)})
+		schedule.noteLoadWrite(now)
+		if len(schedule.due) > 0 {
+			perSecond[now/time.Second]++
+			schedule.scheduleNext(&spec, now, maxCanaries)
+		}
+	}
+	if want := [4]int{3, 10, 10, 2}; perSecond != want {
+		t.Errorf("canaries per second: %v, want %v", perSecond, want)
+	}
+}
+
+func TestComparisonTellsDamageFromLagAndCaches(t *testing.T) {
+	dropsWithoutPosition := func(until time.Duration) func(*untimedTest) {
+		return func(test *untimedTest) {
+			test.store.n2Drops = period{time.Second, until}
+			test.comparison.WithoutPosition = []string{"n1", "n2"}
+		}
+	}
+
+	for _, tt := range []struct {
+		name                string
+		change              func(*untimedTest)
+		isCompared, differs bool
+	}{
+		{"correct", func(*untimedTest) {}, true, false},
+		{"caches reads", func(test *untimedTest) { test.store.n2Caches = true }, true, false},
+		{"ignores overwrites", func(test *untimedTest) { test.store.n2KeepsOld = true }, true, true},
+		{"has a gap and no position", dropsWithoutPosition(2 * time.Second), true, true},
+		{"lags and has no position", dropsWithoutPosition(time.Hour), false, false},
+	} {
+		got := runUntimedTest(t, tt.change)
+		if (got.Replicas[1].ComparedKeys > 0) != tt.isCompared || (got.DifferingKeys > 0) != tt.differs {
+			t.Errorf("%s: %+v", tt.name, got.ReplicaReadsData)
+		}
+	}
+}
+
+func TestDifferenceMayBeACacheOnlyIfTheLoadReadsFollowers(t *testing.T) {
+	for _, tt := range []struct {
+		routing string
+		drops   period
+		want    bool
+	}{
+		{plan.RouteAny, period{}, true},
+		{plan.RouteAny, period{time.Second, 2 * time.Second}, false},
+		{"leader", period{}, false},
+	} {
+		got := runUntimedTest(t, func(test *untimedTest) {
+			test.store.n2KeepsOld = true
+			test.store.n2Drops = tt.drops
+			test.spec.ReplicaReads.HasLeader = true
+			test.spec.Load.Endpoints = tt.routing
+			test.spec.Load.Mix = []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}
+		})
+		if got.DifferingKeys == 0 || got.MayBeCached != tt.want {
+			t.Errorf("%+v: %+v", tt, got.ReplicaReadsData)
+		}
+	}
+}
+
+func TestCanariesAreWrittenOnlyWhereTheyBelong(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		change    func(*untimedTest)
+		want      int
+		wantError string
+	}{
+		{"default", func(*untimedTest) {}, 20, ""},
+		{"large values", func(test *untimedTest) { test.spec.Load.ValueSize = 4096 }, 20, ""},
+		{"turned off", func(test *untimedTest) { test.spec.Load.NoCanaries = true }, 0, ""},
+		{"only reads", func(test *untimedTest) { test.spec.Load.Mix[0].Kind = "get" }, 0, ""},
+		{"fault on requests", func(test *untimedTest) { test.notice.RequestFault = true }, 3, ""},
+		{"refused keys", func(test *untimedTest) { test.store.refusesFrom = 20 }, 0, "put k2009: refused"},
+		{"only the scenario's keys", func(test *untimedTest) { test.store.refusesFrom = 4 }, 0, "put k2009: refused"},
+		{"ignored keys", func(test *untimedTest) { test.store.ignoresFrom = 4 }, 0, "get k2009: the value is missing"},
+	} {
+		got := runUntimedTest(t, func(test *untimedTest) {
+			test.spec.ReplicaReads.InHistory = true
+			tt.change(test)
+		})
+		if got.canaries != tt.want || got.canaryError != tt.wantError || got.verdict != checker.OK {
+			t.Errorf("%s: %d canaries, error %q, history %s", tt.name, got.canaries, got.canaryError, got.verdict)
+		}
+	}
+}
+
+func TestCanariesLastForALoadOfAnyLength(t *testing.T) {
+	for _, planned := range []time.Duration{10 * time.Minute, 24 * time.Hour} {
+		spec := Spec{Rate: 10_000, End: planned}
+		var schedule canaries
+		var now time.Duration
+		for remaining := maxCanaries; remaining > 0; remaining-- {
+			schedule.scheduleNext(&spec, now, remaining)
+			interval := schedule.dueAt - now
+			if now < planned && interval > 5*planned/maxCanaries {
+				t.Fatalf("a gap of %v at %v of %v", interval, now, planned)
+			}
+			now += interval
+		}
+
+		if now < 2*planned {
+			t.Errorf("the canaries for %v are used up after %v", planned, now)
+		}
+	}
+}
+
+func TestNewLeaderIsAskedForTheCanaries(t *testing.T) {
+	for drops, want := range map[period]checker.Verdict{{}: checker.OK, {time.Second, 2 * time.Second}: checker.Illegal} {
+		got := runUntimedTest(t, func(test *untimedTest) {
+			test.store.forwards = true
+			test.store.n2Drops = drops
+			test.store.n2Leads = period{4 * time.Second, 5 * time.Second}
+		})
+		if got.verdict != want || got.DifferingKeys > 0 {
+			t.Errorf("n2 dropped %v: history %s, want %s; %+v", drops, got.verdict, want, got.ReplicaReadsData)
+		}
+	}
+}
+
+func TestOldLeaderIsAskedForItsSuccessorsWrite(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		change      func(*untimedTest)
+		sent, stale int
+		verdict     checker.Verdict
+	}{
+		{"stale", func(*untimedTest) {}, 4, 4, checker.Illegal},
+		{"without canaries", func(test *untimedTest) { test.spec.Load.NoCanaries = true }, 4, 4, checker.Illegal},
+		{"load on all nodes", func(test *untimedTest) { test.spec.Load.Endpoints = plan.RouteAny }, 4, 4, checker.Illegal},
+		{"healed after the load", func(test *untimedTest) { test.spec.End = 5500 * time.Millisecond }, 4, 4, checker.Illegal},
+		{"few clients", func(test *untimedTest) { test.spec.Load.Clients = 2 }, 1, 1, checker.Illegal},
+		{"only counted", func(test *untimedTest) { test.spec.ReplicaReads.OldLeaderInHistory = false }, 4, 4, checker.OK},
+		{"refuses", func(test *untimedTest) { test.store.n1Confirms = true }, 4, 0, checker.OK},
+		{"hangs up", func(test *untimedTest) { test.store.n1HangsUp = true }, 0, 0, checker.OK},
+		{"up to date", func(test *untimedTest) { test.store.n1Pauses = false }, 4, 0, checker.OK},
+		{"has no fault", func(test *untimedTest) { test.notice.Impaired = nil }, 0, 0, checker.OK},
+		{"has exited", func(test *untimedTest) { test.notice.Exited = "n1" }, 0, 0, checker.OK},
+	} {
+		got := runUntimedTest(t, func(test *untimedTest) {
+			test.store.n2Leads = period{time.Second, 6 * time.Second}
+			test.store.n1Pauses = true
+			test.notice.Impaired = []string{"n1"}
+			test.spec.ReplicaReads.OldLeaderInHistory = true
+			tt.change(test)
+		})
+
+		if got.OldLeader != (run.OldLeaderReads{Sent: tt.sent, Stale: tt.stale}) || got.verdict != tt.verdict {
+			t.Errorf("%s: %+v, history %s", tt.name, got.OldLeader, got.verdict)
+		}
+		isMarked := slices.ContainsFunc(got.ops, func(op history.Op) bool { return op.IsOldLeaderRead() })
+		if got.verdict == checker.Illegal && !isMarked {
+			t.Errorf("%s: the history does not mark the read of the old leader", tt.name)
+		}
+	}
+}
