@@ -7,7 +7,6 @@ import (
 
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
-	hist "brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -44,16 +43,16 @@ func describeStaleRead(v run.Conflict) string {
 	if err != nil || v.Overtaken == nil {
 		return ""
 	}
-	var ops [2]*hist.Op
+	var ops [2]*history.Op
 	for i, id := range []int64{v.Overtaken.Op, v.Overtaken.Write} {
-		k := slices.IndexFunc(conflictOps, func(o hist.Op) bool { return o.ID == id })
+		k := slices.IndexFunc(conflictOps, func(o history.Op) bool { return o.ID == id })
 		if k < 0 {
 			return ""
 		}
 		ops[i] = &conflictOps[k]
 	}
 	read, write := ops[0], ops[1]
-	if read.Kind != hist.Get || write.Return > read.Call {
+	if read.Kind != history.Get || write.Return > read.Call {
 		return ""
 	}
 	var terms historyformat.Terminology
