@@ -156,6 +156,14 @@ func (r *readAhead) next() plannedOp {
 	return it
 }
 
+// peek returns the operation that [readAhead.next] will return after skipped others.
+func (r *readAhead) peek(skipped int) plannedOp {
+	for len(r.plannedOps) <= skipped {
+		r.plannedOps = append(r.plannedOps, r.driver.next())
+	}
+	return r.plannedOps[skipped]
+}
+
 // startReads starts audit reads for the keys of at most n upcoming writes. It starts no reads while operations are
 // failing, so that it adds no load during an outage.
 func (r *readAhead) startReads(ctx context.Context, n int) {
@@ -171,10 +179,7 @@ func (r *readAhead) startReads(ctx context.Context, n int) {
 	}
 	ahead := min(max(minReadAhead, int(l.spec.Rate*l.spec.Load.Timeout.Seconds())), maxReadAhead)
 	for ; n > 0 && r.scannedOps < ahead; r.scannedOps++ {
-		if r.scannedOps == len(r.plannedOps) {
-			r.plannedOps = append(r.plannedOps, r.driver.next())
-		}
-		row := r.plannedOps[r.scannedOps].row
+		row := r.peek(r.scannedOps).row
 		if r.startedKeys[row.Key] || !l.audit.needsRead(history.Kind(row.Kind), row.Key) ||
 			l.audit.versions.isStale(row.Key) {
 			continue

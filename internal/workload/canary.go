@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 )
@@ -19,21 +18,11 @@ import (
 // key that is written only once, so a replica that has lost it lacks it for good.
 
 const (
-	maxCanaries       = 2000
-	minCanaryInterval = 100 * time.Millisecond
-	maxCanaryInterval = 400 * time.Millisecond // applies unless the load is too long for maxCanaries
+	maxCanaries = 2000
 	// maxCanaryBytes keeps the canaries from filling the store or a link.
 	maxCanaryBytes = 32
 	// minCanaryTestTime is how long a store gets to accept and return a test canary.
 	minCanaryTestTime = 5 * time.Second
-)
-
-// A replica that was down or cut off rejoins from a snapshot and a log, and may lose just a few writes where the two
-// meet. So the canaries are denser during such an outage, and for rejoinTime after it.
-const (
-	writesPerDenseCanary   = 10
-	minDenseCanaryInterval = 20 * time.Millisecond
-	rejoinTime             = time.Second
 )
 
 // canaries holds the state of a load's canary keys. Only one goroutine uses the client.
@@ -41,18 +30,13 @@ type canaries struct {
 	kind   history.Kind // the operation that writes them; "" if there are none
 	client *untimedClient
 
-	due        chan struct{}
+	schedule   canarySchedule
 	failedOver chan struct{}
 
 	mu           sync.Mutex
 	sent         []string // the keys that may have a value
 	acknowledged []string
 	abandonWrite context.CancelFunc // ends the wait for the write in flight; nil before the first one
-
-	// The times are on the run's clock.
-	dueAt, denseDueAt time.Duration
-	denseUntil        time.Duration
-	loadWrites        int // since the latest canary
 }
 
 // canaryKey returns the key of canary n, counted from 1. It has the usual form, because a client program may parse its
@@ -125,46 +109,11 @@ func (c *untimedClient) testWrite(ctx context.Context, write history.Request) er
 	return nil
 }
 
-// noteLoadWrite wakes the writer if a canary is due.
-func (c *canaries) noteLoadWrite(now time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	c.loadWrites++
-	isDenseDue := now < c.denseUntil && now >= c.denseDueAt && c.loadWrites >= writesPerDenseCanary
-	if now >= c.dueAt || isDenseDue {
-		wake(c.due)
-	}
-}
-
-// scheduleNext sets the time of the canary after the one that is about to be written.
-func (c *canaries) scheduleNext(spec *Spec, now time.Duration, remaining int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	// The remaining canaries must last for the rest of the load, and some for a load that lasts longer than planned.
-	timeLeft := max(spec.End-now, (now-spec.Start)/4)
-	affordable := timeLeft / time.Duration(remaining)
-	interval := max(untimedInterval(1, spec.Rate, minCanaryInterval, maxCanaryInterval), affordable)
-
-	c.dueAt = min(max(c.dueAt, now-interval/2), now) + interval // A canary that is a little late delays no other.
-	c.denseDueAt = now + max(minDenseCanaryInterval, affordable)
-	c.loadWrites = 0
-	select {
-	case <-c.due: // a second signal for this canary
-	default:
-	}
-}
-
 func (c *canaries) handleNotice(n AuditNotice) {
+	c.schedule.handleNotice(n)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-
-	c.denseUntil = min(c.denseUntil, n.At+rejoinTime)
-	if n.ReplicaOutage {
-		c.denseUntil = clock.Never
-	}
-
 	if n.Failover && c.abandonWrite != nil { // The writer may be waiting for the old leader.
 		c.abandonWrite()
 		wake(c.failedOver)
@@ -184,7 +133,7 @@ func (l *load) writeCanaries() {
 	clientNumber := l.newClientNumber()
 
 	for n := 1; n <= maxCanaries && l.awaitCanary(); n++ {
-		l.canaries.scheduleNext(&l.spec, l.clock.Now(), maxCanaries-n+1)
+		l.canaries.schedule.scheduleNext(&l.spec, l.clock.Now(), maxCanaries-n+1)
 		op := l.sendCanary(n)
 		if op.Outcome == history.Fail {
 			continue
@@ -209,7 +158,7 @@ func (l *load) awaitCanary() bool {
 	for l.untimed.sending.Err() == nil {
 		select {
 		case <-l.untimed.sending.Done():
-		case <-l.canaries.due:
+		case <-l.canaries.schedule.due:
 			return true
 		case <-l.canaries.failedOver:
 			// The load's clients may all be waiting for the old leader, which can only be asked for a newer write.

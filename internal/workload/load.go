@@ -408,6 +408,9 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 			}
 		}
 		d.startReads(ctx, int(l.offeredOps-offered)+1)
+		if l.canaries.kind != "" {
+			l.canaries.schedule.noteUpcomingOps(it, d, now)
+		}
 	}
 }
 

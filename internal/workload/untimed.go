@@ -13,7 +13,7 @@ import (
 // requests, which have their own clients and count in no metric. Acknowledged writes set them off, so there are none
 // while the load is idle or only reads:
 //
-//   - canary.go writes keys that are never overwritten.
+//   - canary.go writes keys that are never overwritten, at the times that canary_schedule.go chooses.
 //   - replica_reads.go asks the followers for a key that was just written.
 //   - leader_reads.go asks a new leader for the canaries, and the old leader for its successor's write.
 //
@@ -34,7 +34,7 @@ type untimedRequests struct {
 
 func (p *pool) initUntimedRequests() {
 	p.testKey = catalog.FirstKey
-	p.canaries.due = make(chan struct{}, 1)
+	p.canaries.schedule.due = make(chan struct{}, 1)
 	p.canaries.failedOver = make(chan struct{}, 1)
 
 	p.leaders.current = map[int]*tenure{}
@@ -74,7 +74,7 @@ func (l *load) noteSuccess(op *history.Op) {
 	if l.spec.Load.Endpoints == "leader" {
 		l.noteLeaderWrite(op)
 	}
-	l.canaries.noteLoadWrite(time.Duration(op.Return))
+	l.canaries.schedule.noteLoadWrite(op, l.inFlight.Load() == 0)
 	l.replicas.noteWrite(op)
 }
 

@@ -36,6 +36,10 @@ type replicatedStore struct {
 	refusesFrom int  // keys from this number on are refused; 0 for none
 	ignoresFrom int  // keys from this number on are acknowledged, but not stored
 
+	// syncTime is how long a write takes. Writes that arrive during a sync wait for it, and share the next one.
+	syncTime           time.Duration
+	syncStart, syncEnd time.Duration
+
 	clock  clock.Clock
 	mu     sync.Mutex
 	copies map[nodeKey]*string // also of the pseudo-nodes "cache" and "n1 before its pause"
@@ -89,10 +93,27 @@ func (c *replicatedStoreClient) Do(ctx context.Context, req history.Request) his
 	case c.refusesFrom > 0 && number >= c.refusesFrom:
 		return refusal
 	case req.Kind == history.Put && (c.ignoresFrom == 0 || number < c.ignoresFrom):
+		time.Sleep(c.joinNextSync())
 		c.write(req)
 		return history.Reply{Outcome: history.OK, Node: node}
 	}
 	return history.Reply{Outcome: history.OK, Node: node, Found: c.read(source, req.Key)}
+}
+
+// joinNextSync returns the time until a write that arrives now is synced.
+func (s *replicatedStore) joinNextSync() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	now := s.clock.Now()
+	if s.syncTime == 0 || now < 0 {
+		return 0
+	}
+	if now > s.syncStart {
+		s.syncStart = max(now, s.syncEnd)
+		s.syncEnd = s.syncStart + s.syncTime
+	}
+	return s.syncEnd - now
 }
 
 func (s *replicatedStore) write(req history.Request) {
@@ -210,24 +231,6 @@ func TestCanariesRevealHalfASecondOfDroppedWritesAtAnyMoment(t *testing.T) {
 	}
 }
 
-func TestCanariesAreDenseDuringAnOutageAndJustAfterIt(t *testing.T) {
-	schedule := canaries{due: make(chan struct{}, 1)}
-	spec := Spec{Rate: 100, End: 4 * time.Second}
-	var perSecond [4]int
-
-	for now := time.Duration(0); now < spec.End; now += 10 * time.Millisecond {
-		schedule.handleNotice(AuditNotice{At: now, ReplicaOutage: period{time.Second, 2 * time.Second}.contains(now)})
-		schedule.noteLoadWrite(now)
-		if len(schedule.due) > 0 {
-			perSecond[now/time.Second]++
-			schedule.scheduleNext(&spec, now, maxCanaries)
-		}
-	}
-	if want := [4]int{3, 10, 10, 2}; perSecond != want {
-		t.Errorf("canaries per second: %v, want %v", perSecond, want)
-	}
-}
-
 func TestComparisonTellsDamageFromLagAndCaches(t *testing.T) {
 	dropsWithoutPosition := func(until time.Duration) func(*untimedTest) {
 		return func(test *untimedTest) {
@@ -284,11 +287,11 @@ func TestCanariesAreWrittenOnlyWhereTheyBelong(t *testing.T) {
 		want      int
 		wantError string
 	}{
-		{"default", func(*untimedTest) {}, 20, ""},
-		{"large values", func(test *untimedTest) { test.spec.Load.ValueSize = 4096 }, 20, ""},
+		{"default", func(*untimedTest) {}, 30, ""},
+		{"large values", func(test *untimedTest) { test.spec.Load.ValueSize = 4096 }, 30, ""},
 		{"turned off", func(test *untimedTest) { test.spec.Load.NoCanaries = true }, 0, ""},
 		{"only reads", func(test *untimedTest) { test.spec.Load.Mix[0].Kind = "get" }, 0, ""},
-		{"fault on requests", func(test *untimedTest) { test.notice.RequestFault = true }, 3, ""},
+		{"fault on requests", func(test *untimedTest) { test.notice.RequestFault = true }, 4, ""},
 		{"refused keys", func(test *untimedTest) { test.store.refusesFrom = 20 }, 0, "put k2009: refused"},
 		{"only the scenario's keys", func(test *untimedTest) { test.store.refusesFrom = 4 }, 0, "put k2009: refused"},
 		{"ignored keys", func(test *untimedTest) { test.store.ignoresFrom = 4 }, 0, "get k2009: the value is missing"},
@@ -299,26 +302,6 @@ func TestCanariesAreWrittenOnlyWhereTheyBelong(t *testing.T) {
 		})
 		if got.canaries != tt.want || got.canaryError != tt.wantError || got.verdict != checker.OK {
 			t.Errorf("%s: %d canaries, error %q, history %s", tt.name, got.canaries, got.canaryError, got.verdict)
-		}
-	}
-}
-
-func TestCanariesLastForALoadOfAnyLength(t *testing.T) {
-	for _, planned := range []time.Duration{10 * time.Minute, 24 * time.Hour} {
-		spec := Spec{Rate: 10_000, End: planned}
-		var schedule canaries
-		var now time.Duration
-		for remaining := maxCanaries; remaining > 0; remaining-- {
-			schedule.scheduleNext(&spec, now, remaining)
-			interval := schedule.dueAt - now
-			if now < planned && interval > 5*planned/maxCanaries {
-				t.Fatalf("a gap of %v at %v of %v", interval, now, planned)
-			}
-			now += interval
-		}
-
-		if now < 2*planned {
-			t.Errorf("the canaries for %v are used up after %v", planned, now)
 		}
 	}
 }
