@@ -126,6 +126,10 @@ func TestLossThatNoFinalReadConfirmsIsCalledLostOrStale(t *testing.T) {
 		want string
 	}{
 		{missed().get("a", 20, 21).inFinalPhase().get("a", 22, 23), "2 of 3 acknowledged writes lost: lost acknowledged"},
+		{
+			newTestHistory().append("+a", 0, 1).append("+b", 2, 3).get("+a", 4, 5).inAuditPhase().put("c", 6, 7).get("c", 8, 9),
+			"lost or stale write",
+		},
 		{missed().put("d", 8, 9).get("d", 20, 21), "2 of 4 acknowledged writes lost or stale: lost or stale write"},
 		{missed().put("d", 8, 9).put("e", 10, 11).get("d", 20, 21), "lost or stale (at least 1 lost): lost acknowledged"},
 	} {
@@ -133,6 +137,27 @@ func TestLossThatNoFinalReadConfirmsIsCalledLostOrStale(t *testing.T) {
 		if err != nil || !strings.Contains(found[0].Why, tt.want) {
 			t.Errorf("%v, %v; want %q", found, err, tt.want)
 		}
+	}
+}
+
+func TestLossStaysConfirmedWhicheverReadsMissTheWriteLater(t *testing.T) {
+	var d durabilityCheck
+	write := &op{Op: &history.Op{Key: "k", Kind: history.Delete}}
+	reported := map[int64]bool{}
+
+	for _, phase := range []string{finalPhase, history.Audit, finalPhase} {
+		d.recordLosses([]*op{write}, &op{Op: &history.Op{Phase: phase}}, parsedValue{}, reported)
+	}
+	if d.res.MayBeStale != 0 || len(d.res.Lost) != 1 {
+		t.Errorf("%d of %d losses may be stale, want 0 of 1", d.res.MayBeStale, len(d.res.Lost))
+	}
+}
+
+func TestConflictKeepsItsLabelWithoutAuditOrFinalReads(t *testing.T) {
+	conflicts := []Conflict{{Label: labelLostWrite}}
+	new(durabilityCheck).relabelConflicts(conflicts)
+	if got := conflicts[0].title(); got != labelLostWrite {
+		t.Errorf("the title is %q", got)
 	}
 }
 

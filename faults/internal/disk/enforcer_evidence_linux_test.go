@@ -104,3 +104,27 @@ func TestDiskLimitIsValidWhetherOrNotItIsReached(t *testing.T) {
 		{"no transfer", nodesWith(tally{Calls: 5}), unmet("counted none")},
 	})
 }
+
+func TestDiskFaultHasAStandardErrorIfItIsPartialOrFailsCalls(t *testing.T) {
+	all := tally{Calls: 100, Delayed: 100, Hung: 100}
+	half := tally{Calls: 100, Delayed: 50}
+	failed := tally{Returned: 100, Failed: 100, Completed: 100, Flipped: 100}
+
+	for _, tt := range []struct {
+		kind  string
+		dose  fault.Dose
+		tally tally
+		want  any
+	}{
+		{"disk.delay", fault.Dose{"add_ns": int64(ms), "percent": 50.0}, half, 5.0},
+		{"disk.delay", fault.Dose{"add_ns": int64(ms), "percent": 100.0}, all, nil},
+		{"disk.hang", nil, all, nil},
+		{"disk.full", nil, failed, nil},
+		{"disk.error", fault.Dose{"errno": "EIO", "percent": 100.0}, failed, 0.0},
+		{"disk.corrupt", fault.Dose{"percent": 100.0}, failed, 0.0},
+	} {
+		checkEnforced(t, tt.kind, tt.dose, []row[[]nodeEvidence]{
+			{tt.kind, nodesWith(tt.tally), yes("").with(values{"sigma_percent": tt.want})},
+		})
+	}
+}

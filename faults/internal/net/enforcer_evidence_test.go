@@ -1,6 +1,7 @@
 package net
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -116,6 +117,39 @@ func TestPacketFaultsReportWhatTheEnforcerCounted(t *testing.T) {
 		{"corruption", corrupted, yes("").with(values{"checksum_errors": 190})},
 		{"partition", partition, yes("").with(values{"passed": 29, "passed_n": 30})},
 	})
+}
+
+func TestPacketFaultsLeaveOutWhatTheEnforcerDidNotCount(t *testing.T) {
+	type imp = wire.Impairment
+	limit, delay, loss := imp{RateBitsPerSec: 1e6}, imp{Delay: 5 * ms}, imp{Loss: 0.5}
+	limitedFor := func(length time.Duration, change func(*packetEvidence)) packetEvidence {
+		return changed(emulate(effectLimited, limit, limit, imp{}, 1, length), change)
+	}
+	unchanged := func(*packetEvidence) {}
+	onlyUDP := func(s *packetEvidence) { s.Target.Filter.Protocol = wire.UDP }
+
+	halfTheTrace := emulate(effectLimited, limit, imp{RateBitsPerSec: 5e5}, imp{}, 200, ms)
+	halfTheTrace.FollowsTrace = true
+	lost := emulate(effectLost, loss, loss, imp{}, 400, ms)
+	lost.Links[0].Tallies[0].Lost = 210
+
+	type values = map[string]any
+	noRate := yes("").with(values{"tcp_bits_per_s": nil})
+	checkRows(t, judgePackets, nil, []row[packetEvidence]{
+		{"no loss", emulate(effectDelayed, delay, delay, imp{}, 9, ms), yes("").with(values{"lost": nil})},
+		{
+			"just long enough for a rate", limitedFor(usageInterval, unchanged),
+			yes("").with(values{"tcp_bits_per_s": 8000 / usageInterval.Seconds()}),
+		},
+		{"too short for a rate", limitedFor(usageInterval-1, unchanged), noRate},
+		{"only UDP", limitedFor(usageInterval, onlyUDP), noRate},
+		{"a wrong step", halfTheTrace, no("").with(values{"steps_off": 1})},
+	})
+
+	reading, _, _ := judgePackets(lost, nil)
+	if sigmas, _ := reading.Values["off_sigmas"].(float64); math.Abs(sigmas-1) > 0.01 {
+		t.Errorf("210 of 400 packets are %v standard errors from a half, want 1", sigmas)
+	}
 }
 
 func TestPartitionMustDropWhatTheSwitchSees(t *testing.T) {

@@ -114,3 +114,26 @@ func TestReasonOfARunNamesTheFixedPoolAndKeepsItsCode(t *testing.T) {
 	judgetest.AssertEqual(t, "caveat", caveat, "the store's own time, 400ms, meets the limit, and the rest was spent "+
 		"in the queue for 2 clients: remove or raise workload.load.clients")
 }
+
+func TestFixedPoolIsNamedOnlyIfItsQueueCanBeTheCause(t *testing.T) {
+	const limit = "p90(put) in recovery < 500ms"
+	neverFull := &run.LoadData{Pool: &run.PoolData{IntervalNS: s}}
+
+	for _, tt := range []struct {
+		name, text string
+		change     func(*record.Record)
+	}{
+		{"a closed loop", limit, func(rec *record.Record) { rec.Plan.Load.Closed = true }},
+		{"a pool that was never full", limit, func(rec *record.Record) { rec.Testbed.Load = neverFull }},
+		{"a limit on the service time", "service p90(put) in recovery < 300ms", func(*record.Record) {}},
+	} {
+		j, _ := newTwoPhaseJudgement(t, tt.text, sendThroughTwoClients(slowWritesUntil(16*s)))
+		j.rec.Plan.Load.Clients = 2
+		tt.change(j.rec)
+		e := run.Expectation{Verdict: run.Fail}
+
+		j.explainFixedPool(j.rec.Expectations[0], &e)
+
+		judgetest.AssertEqual(t, tt.name, e.FixedPool, nil)
+	}
+}

@@ -122,3 +122,12 @@ func TestCrashIsNotBlamedOnTheStoreIfTheKernelWasRefusedMemory(t *testing.T) {
 		judgetest.AssertEqual(t, tt.name+": never a pass", j.findRunProblem().Reason, run.NodeEnded)
 	}
 }
+
+func TestOOMKillAtTheJobsLimitNamesThatLimit(t *testing.T) {
+	kill := run.Event{T: s, Type: run.NodeOOM, Node: "n1", Data: run.Pack(run.OOMData{OuterLimit: "a limit of 1 GiB"})}
+
+	_, outside := (&judgement{rec: &record.Record{Events: []run.Event{kill}}, res: &run.Result{}}).findOOMKills()
+
+	judgetest.AssertEqual(t, "reason", outside.Why, "a process of n1 was OOM-killed at 1s because the host, or a "+
+		"cgroup around brownout, ran out of memory; the run has a limit of 1 GiB")
+}

@@ -429,3 +429,15 @@ func TestRestartTimeComesFromTheSlowestNode(t *testing.T) {
 		judgetest.AssertEqual(t, tt.name, restartTime(rec, &f), tt.want)
 	}
 }
+
+func TestRecoveryThatIsTheOnlyPhaseBeginsWithTheLateHeal(t *testing.T) {
+	heal := run.Event{T: 2*s + 50*ms, Type: run.FaultHealed, Data: run.Pack(run.HealData{LateNS: 50 * ms})}
+	rec := judgetest.RecordEndingAt(12 * s)
+	rec.Events = append([]run.Event{phaseStartEvent("recovery", 2*s), heal}, rec.Events...)
+
+	recovery := phaseResults(rec)[0]
+	judgetest.AssertEqual(t, "start", recovery.Start, heal.T)
+
+	rec.Events = append(rec.Events, phaseStartEvent("fixed", 2*s+20*ms))
+	judgetest.AssertEqual(t, "lost time", timeLostToLateHeals(rec, recovery), 50*ms)
+}

@@ -90,3 +90,8 @@ func TestStaleReadsOfAnOldLeaderAreCountedWithTheirRemedy(t *testing.T) {
 	judgetest.AssertEqual(t, "note", countFollowerReads(&record.Record{}, reads).Note(),
 		"3 of 4 reads of an old leader were stale; to fail on them, expect linearizable")
 }
+
+func TestFollowerReadsAreLeftOutIfNoneWasAnswered(t *testing.T) {
+	reads := &run.ReplicaReadsData{Replicas: []run.ReplicaReads{{Node: "n2"}}}
+	judgetest.AssertEqual(t, "counts", countFollowerReads(&record.Record{}, reads), nil)
+}

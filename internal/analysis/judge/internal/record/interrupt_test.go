@@ -20,11 +20,11 @@ func TestExitAtTheSignalThatEndedTheJobIsExpected(t *testing.T) {
 		{"an earlier crash", 4*time.Second - 1, interrupt, false},
 		{"no interrupt", 6 * time.Second, run.Event{T: interrupt.T, Type: run.RunEnded}, false},
 	} {
-		events := []run.Event{{T: int64(tt.exitAt), Type: run.NodeExited, Data: run.Pack(run.ExitData{})}, tt.other}
+		events := []run.Event{tt.other, {T: int64(tt.exitAt), Type: run.NodeExited, Data: run.Pack(run.ExitData{})}}
 
 		markInterruptedExitsExpected(events)
 
-		if IsUnexpectedExit(events[0]) == tt.isExpected {
+		if IsUnexpectedExit(events[1]) == tt.isExpected {
 			t.Errorf("%s: the exit should be expected: %v", tt.name, tt.isExpected)
 		}
 	}
