@@ -23,6 +23,7 @@ func TestRequestWithoutItsWaitStillWaitsForWhatTheStoreHeld(t *testing.T) {
 		want  int64
 	}{
 		{"behind a slow write", queued, "", 300 * ms},
+		{"due as that write was sent", judgetest.AckedPut(s, 3*s, 3*s+ms), "", 500 * ms},
 		{"while the store was idle", judgetest.AckedPut(2*s, 3*s, 3*s+ms), "", ms},
 		{"never sent", judgetest.UnsentPutOp(1200*ms, 1200*ms), "", 300 * ms},
 		{"sent in time", judgetest.AckedPut(1200*ms, 1200*ms+turnaround, 1300*ms), "", 100 * ms},
@@ -40,5 +41,6 @@ func TestRequestWithoutItsWaitStillWaitsForWhatTheStoreHeld(t *testing.T) {
 		rec.NewNoQueueModel().AssumeSentWhenDue(&tt.op)
 
 		judgetest.AssertEqual(t, tt.name, tt.op.Return-tt.op.Due, tt.want)
+		judgetest.AssertEqual(t, tt.name+", outcome", tt.op.Outcome, history.OK)
 	}
 }
