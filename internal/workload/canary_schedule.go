@@ -25,8 +25,8 @@ const (
 // A replica that was down or cut off rejoins from a snapshot and a log, and may lose just a few writes where the two
 // meet. So the canaries are denser during such an outage, and for rejoinTime after it.
 const (
-	minWritesPerDenseCanary = 8
-	maxWritesPerDenseCanary = 15
+	minWritesPerDenseCanary = 5
+	maxWritesPerDenseCanary = 12
 	minDenseCanaryInterval  = 20 * time.Millisecond
 	rejoinTime              = time.Second
 )
@@ -65,8 +65,9 @@ func (s *canarySchedule) noteLoadWrite(write *history.Op, isIdle bool) {
 	isAlmostDue := now >= s.almostDueAt || (isDense && s.loadWrites >= minWritesPerDenseCanary)
 	isDue := now >= s.dueAt || (isDense && s.loadWrites >= maxWritesPerDenseCanary)
 
-	latency := write.Return - write.Call
-	fitsInGap := isIdle && write.Return+latency < s.nextWriteAt.Load()
+	// A canary is a little faster than the write, which may have queued.
+	canaryLatency := (write.Return - write.Call) * 3 / 4
+	fitsInGap := isIdle && write.Return+canaryLatency < s.nextWriteAt.Load()
 	if isDue || (isAlmostDue && fitsInGap) {
 		wake(s.due)
 	}

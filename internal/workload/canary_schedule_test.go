@@ -18,9 +18,9 @@ func TestCanariesAreDenseDuringAnOutageAndTakeGaps(t *testing.T) {
 		isIdle  bool
 		want    [4]int // canaries in each second
 	}{
-		{"gaps", writeInterval - 1, true, [4]int{4, 13, 12, 3}},
-		{"gaps that are too short", writeInterval, true, [4]int{3, 7, 7, 2}},
-		{"operations in flight", time.Millisecond, false, [4]int{3, 7, 7, 2}},
+		{"gaps", 13 * time.Millisecond, true, [4]int{4, 20, 20, 3}},
+		{"gaps that are too short", 14 * time.Millisecond, true, [4]int{3, 9, 8, 2}},
+		{"operations in flight", time.Millisecond, false, [4]int{3, 9, 8, 2}},
 	} {
 		schedule := canarySchedule{due: make(chan struct{}, 1)}
 		spec := Spec{Rate: 100, End: 4 * time.Second}
