@@ -17,7 +17,7 @@ SHELL       := .ci/with-go
 help clean demo: SHELL := /bin/sh
 help clean demo: .SHELLFLAGS := -c
 
-.PHONY: help build dev install package demo test test-live accuracy record test-stores test-examples unit race vmtest arm64test bench bench-kv bugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
+.PHONY: help build dev install package demo test test-live accuracy record test-stores test-examples unit race vmtest arm64test bench bench-kv bugs raftbugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):[^#]*## /\1\t/' | expand -t 15
@@ -83,6 +83,9 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills, 55 crashtests (root, a quiet host, 2 h)
 	@BROWNOUT_BUGS=1 $(GO) test ./internal/dev/brokenstore -count=1 -v -timeout 5h
 	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestEveryCommandSupportsOrRejectsEachScenarioFeature|TestLivePlantedBugs|TestLivePublicRaftBugs|TestExternalSQLVerdict|TestLiveFaultRevertedByAnotherProcess|TestLiveKillingBrownout' -count=1 -v -timeout 5h
+
+raftbugs: build ## how many planted Raft bugs a default hunt finds; RAFTBUGS="-mode minute -set all" selects (root, 20 min)
+	@$(GO) run ./internal/dev/raftbugs -brownout $(BIN) $(RAFTBUGS)
 
 blindtest: dev ## accuracy of the diagnosis on CASES (120) random faults and CAUSES (60) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 45 min)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
