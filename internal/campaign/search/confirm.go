@@ -14,7 +14,7 @@ import (
 )
 
 // A Failure is a search run that did not pass. Search runs skip waits and share the host, so a failure stays
-// unconfirmed until an ordinary run of a scenario reproduces it.
+// unconfirmed until an ordinary run of a scenario reproduces it, unless its history proves it.
 type Failure struct {
 	Finding
 	Cases []Case `json:"cases"` // candidate reproductions, the smallest first and the whole run last
@@ -161,6 +161,9 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		}
 	}
 	resolve()
+	if r.rate.Hits == 0 && f.IsProof {
+		return l.keepUnrepeatedProof(all, f, r.tries)
+	}
 	if r.rate.Hits == 0 {
 		return l.dismissFailure(all, f, r)
 	}
@@ -200,6 +203,19 @@ func (l *Lab) timeForOtherFailures(all *Findings) time.Duration {
 		return 0
 	}
 	return l.confirmTimeout()
+}
+
+// keepUnrepeatedProof records a violation that none of the given number of ordinary runs has repeated. Its scenario
+// has all faults of the run that proves it.
+func (l *Lab) keepUnrepeatedProof(all *Findings, f Failure, tries int) (err error) {
+	f.Tries = tries
+	f.ShrinkSummary = "not shrunk, since no ordinary run repeated it; the failed run's history is the proof"
+	l.Logf("%s: %s", filepath.Base(f.Run), f.ShrinkSummary)
+
+	comment := "Found by brownout " + l.Command + ": " + f.Kind + ". No ordinary run has repeated it."
+	f.File, err = l.Write(f.Cases[len(f.Cases)-1], fmt.Sprint("found-", len(all.Violations)+1), f.Seed, comment)
+	all.Violations = append(all.Violations, f.Finding)
+	return err
 }
 
 // dismissFailure records a failure that did not reproduce in the ordinary runs of attempt.

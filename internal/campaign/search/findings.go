@@ -97,6 +97,9 @@ type Finding struct {
 	Brief  string   `json:"brief,omitempty"`  // a shorter form of Why, for a violation of consistency or durability
 	Faults []string `json:"faults,omitempty"` // the faults and actions of the scenario File, each as a YAML mapping
 
+	// IsProof is set if the history of Run is not linearizable. That is a violation even if no other run repeats it.
+	IsProof bool `json:"proof,omitempty"`
+
 	Guarantee run.Breach `json:"guarantee,omitzero"` // whether the store documents what was violated
 	// Model is the result of repeating the case with the default power-loss model. It is nil unless the case uses the
 	// strict model.
@@ -143,7 +146,7 @@ type InconclusiveRun struct {
 // VerdictOf returns the verdict of a search with the given numbers of runs and tested plans.
 func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 	switch {
-	case len(f.Violations) > 0:
+	case len(f.Violations) > 0, slices.ContainsFunc(f.Pending, func(p Failure) bool { return p.IsProof }):
 		return run.Violation
 	case len(f.FailedRecoveries) > 0:
 		return run.Fail

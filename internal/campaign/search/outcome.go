@@ -34,6 +34,8 @@ type Outcome struct {
 	Brief  string // a shorter form of Why; may be empty
 	At     int64  // when the violation was observed, in ns of run time
 
+	IsProof bool // see [Finding.IsProof]
+
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
 	// Excused is set if the store did not recover, but a busy host may be the cause. The outcome is then unknown.
@@ -60,6 +62,7 @@ func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Findin
 	return Finding{
 		Property: o.Broken, Kind: o.Kind, Why: o.Why, Brief: o.Brief, Run: dir, Guarantee: o.Guarantee,
 		After: int64(searchTime), Plans: plans,
+		IsProof: o.IsProof,
 	}
 }
 
@@ -112,6 +115,7 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 	switch v := res.Consistency.Violations; {
 	case len(v) > 0:
 		o.Kind = v[0].Label
+		o.IsProof = true
 		if v[0].At > 0 {
 			o.At = v[0].At
 		}

@@ -85,12 +85,12 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 		{
 			name: "conflicts in the history",
 			res:  ofHistory(run.Conflict{Label: "stale read", At: 1}, run.Conflict{Label: "lost update", At: 5}),
-			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: 1},
+			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: 1, IsProof: true},
 		},
 		{
 			name: "a conflict without a time",
 			res:  ofHistory(run.Conflict{Label: "stale read"}),
-			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: AtEnd},
+			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: AtEnd, IsProof: true},
 		},
 		{
 			name: "a check without conflicts",

@@ -44,7 +44,7 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 		{"a clean history of replicas that formed no cluster", noCluster, nil, Outcome{At: AtEnd}},
 		{"an undecided consistency check", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: AtEnd}},
 		{"a history that a broken testbed left incomplete", run.Result{Reason: run.TestbedBroken, Consistency: cleanResult.Consistency, Durability: cleanResult.Durability}, nil, Outcome{At: AtEnd}},
-		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
+		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7, IsProof: true}},
 		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
 		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9, End: 6 * second}}, nil, Outcome{Broken: Liveness, At: 9}},
 		{"a hang that the host may have caused", excusedHang, []run.Event{trial}, Outcome{Excused: true, At: 9}},

@@ -36,6 +36,8 @@ type describedFailure struct {
 	kind    string
 	reason  string
 	section summary.Section
+
+	isSuspected bool // neither repeated nor proved
 }
 
 // Summarize returns the summary of a search: its failures, the limits of its result, and its coverage. The rows of
@@ -78,9 +80,13 @@ func (f Findings) Summarize(e Effort, coverage summary.Section) summary.Summary 
 }
 
 func (f Findings) headline(e Effort, failures []describedFailure) string {
-	confirmed := len(f.Violations) + len(f.FailedRecoveries)
+	confirmed := 0
 	var kinds []string
-	for _, failure := range failures[:confirmed] {
+	for _, failure := range failures {
+		if failure.isSuspected {
+			continue
+		}
+		confirmed++
 		if !slices.Contains(kinds, failure.kind) {
 			kinds = append(kinds, failure.kind)
 		}
@@ -111,7 +117,13 @@ func (f Findings) describeFailures(unit string) (all []describedFailure) {
 		all = append(all, r.describe())
 	}
 	for _, u := range f.UnconfirmedOrPending() {
-		all = append(all, u.describe("Suspected", unit, []summary.Row{{Label: "Repeated", Text: u.ShrinkSummary}}))
+		label := "Suspected"
+		if u.IsProof {
+			label = "Finding"
+		}
+		described := u.describe(label, unit, []summary.Row{{Label: "Repeated", Text: u.ShrinkSummary}})
+		described.isSuspected = !u.IsProof
+		all = append(all, described)
 	}
 	return all
 }
