@@ -96,7 +96,11 @@ func (d *lossDetector) noticeFor(e run.Event, isFailover bool) (workload.AuditNo
 		d.failedOver = d.failedOver || isFailover
 		notice.Loss = d.replicated && isFailover
 	case run.FaultFired:
-		d.activeDisruptions[e.Fault] = disruption{effects: plan.EffectsOf(e.Kind, e.Requested)}.alsoAt(e.Site())
+		fault := disruption{effects: plan.EffectsOf(e.Kind, e.Requested)}.alsoAt(e.Site())
+		d.activeDisruptions[e.Fault] = fault
+		if fault.effects.Any(plan.DropsConnections) {
+			notice.Hit = fault.nodes
+		}
 		notice.Loss = silentFailover
 	case run.FaultChanged:
 		fault, isActive := d.activeDisruptions[e.Fault]

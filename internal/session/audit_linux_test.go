@@ -62,18 +62,18 @@ func TestNoticeNamesTheImpairedNodesAndOutages(t *testing.T) {
 	for _, step := range []struct {
 		event      run.EventType
 		kind, site string
-		want       string // the impaired nodes, and whether there is an outage
+		want       string // the impaired nodes, whether there is an outage, and the nodes that were just hit
 	}{
-		{run.FaultFired, "gc.pause", "n1", "[n1] false"},
-		{run.FaultChanged, "gc.pause", "n2", "[n1 n2] false"},
-		{run.FaultHealed, "gc.pause", "n2", "[] false"},
-		{run.FaultFired, "net.partition", "n3>n1", "[n1 n3] true"},
-		{run.FaultHealed, "net.partition", "n3>n1", "[] false"},
-		{run.FaultFired, "process.kill", "n1", "[] true"},
+		{run.FaultFired, "gc.pause", "n1", "[n1] false []"},
+		{run.FaultChanged, "gc.pause", "n2", "[n1 n2] false []"},
+		{run.FaultHealed, "gc.pause", "n2", "[] false []"},
+		{run.FaultFired, "net.partition", "n3>n1", "[n1 n3] true [n1 n3]"},
+		{run.FaultHealed, "net.partition", "n3>n1", "[] false []"},
+		{run.FaultFired, "process.kill", "n1", "[] true []"},
 	} {
 		event := run.Event{Type: step.event, Fault: step.kind, Kind: step.kind, Nodes: []string{step.site}}
 		notice, _ := detector.noticeFor(event, false)
-		if got := fmt.Sprint(notice.Impaired, notice.ReplicaOutage); got != step.want {
+		if got := fmt.Sprint(notice.Impaired, notice.ReplicaOutage, notice.Hit); got != step.want {
 			t.Errorf("%s of %s: %s, want %s", step.event, step.kind, got, step.want)
 		}
 	}

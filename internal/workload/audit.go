@@ -47,6 +47,8 @@ type AuditNotice struct {
 	ReplicaOutage bool `json:"replica_outage,omitempty"`
 	// Impaired lists the nodes that an active fault may pause, starve or cut off.
 	Impaired []string `json:"impaired,omitempty"`
+	// Hit lists the nodes on which, or on whose links, a fault that drops connections has just begun.
+	Hit []string `json:"hit,omitempty"`
 }
 
 // Timing of the audit, which reads each key before its first write after a crash or a failover.

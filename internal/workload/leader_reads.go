@@ -68,9 +68,14 @@ func (r *leaderReaders) shardOf(key string) int {
 	return r.sharder.ShardOf(key)
 }
 
-func (r *leaderReaders) handleNotice(n AuditNotice) {
+// handleNotice reports whether a fault has just begun on a leader.
+func (r *leaderReaders) handleNotice(n AuditNotice) (hasHitLeader bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
+	for _, t := range r.current {
+		hasHitLeader = hasHitLeader || slices.Contains(n.Hit, t.node)
+	}
 
 	r.impaired = n.Impaired
 	for _, t := range r.latest {
@@ -78,6 +83,7 @@ func (r *leaderReaders) handleNotice(n AuditNotice) {
 			t.abandon()
 		}
 	}
+	return hasHitLeader
 }
 
 // noteLeaderWrite follows the node that has acknowledged a write for the leader. It does not block.
@@ -144,7 +150,7 @@ func (l *load) beginTenure(leader *replicaReader, shard int) {
 	l.leaders.latest[id] = t
 	l.leaders.current[shard] = t
 
-	_, canaries := l.canaries.keys()
+	canaries, _ := l.canaries.keys() // A replica may also have kept a canary that the others have discarded.
 	for i := range readers {
 		l.untimed.Go(func() {
 			client := leader.another()

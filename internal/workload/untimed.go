@@ -82,9 +82,14 @@ func (l *load) noteSuccess(op *history.Op) {
 func (p *pool) handleNotice(n AuditNotice) {
 	p.audit.handleNotice(n)
 	p.isUntimedPaused.Store(n.RequestFault)
-	p.leaders.handleNotice(n)
 	p.replicas.dueAt.Store(0) // so that the followers are read even during a short fault
 	p.canaries.handleNotice(n)
+
+	// A leader that is cut off acknowledges no write, but keeps some in its log. A canary among those shows whether the
+	// node discards them later.
+	if hasHitLeader := p.leaders.handleNotice(n); hasHitLeader && !n.RequestFault {
+		wake(p.canaries.schedule.due)
+	}
 }
 
 // untimedInterval returns the time between two rounds of untimed requests. The rate of a closed loop is 0.

@@ -306,6 +306,17 @@ func TestCanariesAreWrittenOnlyWhereTheyBelong(t *testing.T) {
 	}
 }
 
+func TestCanaryIsSentAsSoonAsTheLeaderIsCutOff(t *testing.T) {
+	for node, want := range map[string]bool{"n1": true, "n2": false} {
+		got := runUntimedTest(t, func(test *untimedTest) { test.notice.Hit = []string{node} })
+
+		followsNotice := func(op history.Op) bool { return history.IsCanaryWrite(op.ID) && op.Call == int64(time.Second) }
+		if slices.ContainsFunc(got.ops, followsNotice) != want {
+			t.Errorf("a fault on %s: want a canary at once: %t", node, want)
+		}
+	}
+}
+
 func TestNewLeaderIsAskedForTheCanaries(t *testing.T) {
 	for drops, want := range map[period]checker.Verdict{{}: checker.OK, {time.Second, 2 * time.Second}: checker.Illegal} {
 		got := runUntimedTest(t, func(test *untimedTest) {
