@@ -81,13 +81,21 @@ func (c Case) QuietPeriod() time.Duration { return c.recoveryTimeout() + NodeChe
 
 // Limits returns the recovery timeout and the longest allowed stall for a run of the case.
 func (c Case) Limits() *plan.Search {
-	longestPlan := 2 * MaxFaultLength
-	for _, f := range c.Faults {
-		if f.Kind == plan.Partition || f.tracesNode() { // a link graph or a hold lasts longer than other faults
-			longestPlan = max(longestPlan, f.For)
-		}
-	}
+	longestPlan := max(2*MaxFaultLength, c.longestChain())
 	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: longestPlan + c.QuietPeriod()}
+}
+
+// longestChain returns the longest period whose faults follow each other too closely for an election between them.
+func (c Case) longestChain() (longest time.Duration) {
+	var start, end time.Duration
+	for _, f := range c.faultsByStart() {
+		if f.At >= end+ElectionGap {
+			start = f.At
+		}
+		end = max(end, f.At+f.For)
+		longest = max(longest, end-start)
+	}
+	return longest
 }
 
 // Trials returns the schedule that divides a run into trials, one for each of the given start times. A trial is one
