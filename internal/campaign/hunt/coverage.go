@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/campaign/search"
 	"brownout/internal/run"
+	"brownout/internal/selector"
 )
 
 // A CoverageTally accumulates a hunt's coverage: which faults were injected and verified, and in which cluster states.
@@ -26,6 +27,7 @@ type CoverageTally struct {
 	ClusterStates     []StateCoverage
 	Actions           map[string]ActionCount // action counts, by kind
 	Triggers          TriggerCount
+	Activity          Activity
 	Workloads         map[string]int // number of plans by [Case.Workload], not counting the scenario's own workload
 }
 
@@ -57,14 +59,9 @@ func NewCoverageTally() *CoverageTally {
 	return t
 }
 
-// UncoveredCells returns the coverage cells that are not covered. A cell is covered if a plan reached its cluster
-// state. If that state cannot be observed, a plan with a verified main fault is enough.
+// UncoveredCells returns the coverage cells whose cluster state no plan was seen to reach.
 func (t *CoverageTally) UncoveredCells(cells []Cell) []Cell {
-	return slices.DeleteFunc(slices.Clone(cells), func(c Cell) bool {
-		known := slices.ContainsFunc(t.ClusterStates,
-			func(m StateCoverage) bool { return m.ClusterState == c.ClusterState && m.Observable })
-		return t.PlansReachingState[c] > 0 || (t.InjectedPlans[c] > t.UnverifiedPlans[c] && !known)
-	})
+	return slices.DeleteFunc(slices.Clone(cells), func(c Cell) bool { return t.PlansReachingState[c] > 0 })
 }
 
 // Add adds the coverage of a run's plans, which it reads from the run's events and node logs.
@@ -77,6 +74,12 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
+	activity, err := readActivity(fsys, events, s.Nodes.Scope(selector.Word{}).Replicas().Names())
+	if err != nil {
+		return err
+	}
+	t.Activity = t.Activity.plus(activity)
+
 	t.addActions(events)
 	verified := t.addFaults(events)
 	for _, e := range events {

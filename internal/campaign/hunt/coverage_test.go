@@ -67,10 +67,18 @@ func TestCoverageCountsFaultPlansAndClusterStates(t *testing.T) {
 	}
 }
 
-func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
-	cell := Cell{"power", roleLeader, "snapshot install"} // The store's logs do not show this cluster state.
-	s := NewSession(search.Case{Nodes: threeNodes}, []Plan{{Cell: cell, Faults: []search.Fault{{For: time.Second}}}})
-	for bit, covered := range map[run.Bit]bool{run.EffectVerified: true, run.EffectAbsent: false} {
+func TestOnlyAVerifiedFaultInAnObservedStateCountsAsCoverage(t *testing.T) {
+	for _, tt := range []struct {
+		state   string
+		bit     run.Bit
+		covered bool
+	}{
+		{"calm", run.EffectVerified, true},
+		{"calm", run.EffectAbsent, false},
+		{snapshotInstall, run.EffectVerified, false}, // The store's logs do not show it.
+	} {
+		cell, bit := Cell{"power", roleLeader, tt.state}, tt.bit
+		s := NewSession(search.Case{Nodes: threeNodes}, []Plan{{Cell: cell, Faults: []search.Fault{{For: time.Second}}}})
 		var events bytes.Buffer
 		for _, e := range []run.Event{
 			{Type: run.FaultFired, Fault: "f1", T: s.planStarts[0].Nanoseconds()},
@@ -87,8 +95,8 @@ func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
 		var r Report
 		tally.writeTo(&r, []Cell{cell})
 		text := screenOf(t, r)
-		if (len(r.UncoveredCells) == 0) != covered ||
-			strings.Contains(text, "cannot reach n1:/tmp/db") == covered {
+		if (len(r.UncoveredCells) == 0) != tt.covered ||
+			strings.Contains(text, "cannot reach n1:/tmp/db") != (bit == run.EffectAbsent) {
 			t.Errorf("verified %s:\n%s", bit, text)
 		}
 	}

@@ -78,10 +78,12 @@ const (
 	logTruncation   = "log truncation"
 )
 
+const election = "election"
+
 var clusterStates = []clusterState{
 	{name: "calm", event: run.FaultFired},
 	{
-		name: "election", kind: "net.partition", params: "from: leader, plane: peer", minLength: 800 * time.Millisecond,
+		name: election, kind: "net.partition", params: "from: leader, plane: peer", minLength: 800 * time.Millisecond,
 		maxLength: 3 * time.Second, event: run.LeaderChanged,
 	},
 	{

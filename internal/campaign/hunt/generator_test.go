@@ -71,7 +71,8 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 				t.Errorf("the scenario lasts %v, the case %v", got, want)
 			}
 		}
-		if never := (&CoverageTally{InjectedPlans: played}).UncoveredCells(d.Cells()); len(never) > len(d.Cells())/20 {
+		never := (&CoverageTally{PlansReachingState: played}).UncoveredCells(d.Cells())
+		if len(never) > len(d.Cells())/20 {
 			t.Errorf("%d of %d combinations were never drawn in 30 runs", len(never), len(d.Cells()))
 		}
 		if survivable < 90 {

@@ -30,8 +30,6 @@ type graphSearch struct {
 
 const (
 	graphsPerRun = 5
-	// extraGraphJobs is the number of runs for graphs that a hunt adds to its other runs, if the host has capacity.
-	extraGraphJobs = 2
 	// runsBetweenRepeats is the number of other runs between two runs that repeat covered graphs.
 	runsBetweenRepeats = 3
 	// maxGraphTries limits the tries for covering a graph, and an invocation's tries for confirming its stall.

@@ -23,9 +23,10 @@ type Hunter struct {
 	Workloads        []string // workload kinds that alternate with the scenario's own workload, one per run
 	Report           Report   // report of the hunt to resume; zero for a new hunt
 
-	calls           *callSearch  // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
-	graphSearch     *graphSearch // nil unless the hunt injects link graphs; see [Hunter.UseGraphs]
-	code            *codeSearch  // nil unless the hunt holds functions; see [Hunter.UseCode]
+	failovers       *failoverSearch // nil unless the target has a leader; see [Hunter.UseFailovers]
+	calls           *callSearch     // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
+	graphSearch     *graphSearch    // nil unless the hunt injects link graphs; see [Hunter.UseGraphs]
+	code            *codeSearch     // nil unless the hunt holds functions; see [Hunter.UseCode]
 	tally           *CoverageTally
 	queuedSessions  []Session    // sessions that have been generated but not started
 	runsStarted     int          // number of runs of random plans started, including those of earlier invocations
@@ -35,6 +36,10 @@ type Hunter struct {
 
 // plansPerRun is the number of plans injected into one cluster. The run's recording is judged as a whole.
 const plansPerRun = 11
+
+// extraReplicationJobs is the number of runs that a hunt adds for failover plans and link graphs, if the host has
+// capacity. Such runs mostly wait.
+const extraReplicationJobs = 2
 
 // HasFaults reports whether the hunt can inject any fault.
 func (h *Hunter) HasFaults() bool {
@@ -61,12 +66,7 @@ func (h *Hunter) FirstCase() search.Case {
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
 // in timeLeft.
 func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Coverage) Session {
-	settings, unreachableStates := SettingsForRun(h.VariedTargetKind, number)
-	like := h.Like
-	like.Settings = settings
-	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
-		like.Workload = h.Workloads[turn-1]
-	}
+	like, unreachableStates := h.caseOfRun(number)
 	plans := h.Generator.Draw(number, plansPerRun, coverage, unreachableStates...)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
@@ -81,6 +81,16 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 		s = NewSession(like, plans)
 	}
 	return s
+}
+
+// caseOfRun returns the settings and the workload of the run with the given number; see [SettingsForRun].
+func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []string) {
+	like = h.Like
+	like.Settings, unreachableStates = SettingsForRun(h.VariedTargetKind, number)
+	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
+		like.Workload = h.Workloads[turn-1]
+	}
+	return like, unreachableStates
 }
 
 // minLength returns the length of the run if the store recovers from each plan immediately.
@@ -110,8 +120,8 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.firstRun = h.runsStarted
 	h.updateReport()
 	limit := h.ParallelRuns()
-	if h.graphSearch != nil && h.Jobs == 0 {
-		limit += extraGraphJobs
+	if (h.graphSearch != nil || h.failovers != nil) && h.Jobs == 0 {
+		limit += extraReplicationJobs
 	}
 	if h.code != nil && h.Jobs == 0 {
 		limit += extraCodeJobs
@@ -126,11 +136,14 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 
 // Next returns the next run to start, or nil if there is none. It implements [search.Search].
 func (h *Hunter) Next(running int) (job *search.Job) {
-	others := running - h.graphSearch.numRunning() - h.code.numRunning()
+	others := running - h.graphSearch.numRunning() - h.code.numRunning() - h.failovers.numRunning()
 	if h.code.hasTurn() {
 		job = h.code.next()
 	}
-	if job == nil && h.graphSearch.hasTurn(others) {
+	if job == nil && h.failovers.hasTurn(others) {
+		job = h.failovers.next()
+	}
+	if job == nil && h.graphSearch.hasTurn(others) && !h.failovers.hasPriority() {
 		job = h.graphSearch.next()
 	}
 	if job == nil && others < h.ParallelRuns() && h.hasRandomPlans() {

@@ -51,6 +51,7 @@ func newTallyFromReport(r Report, cells []Cell) *CoverageTally {
 // addReport adds the counts of a stored report.
 func (t *CoverageTally) addReport(r Report) {
 	t.Plans += r.Plans
+	t.Activity = t.Activity.plus(r.Activity)
 	t.PlansWithEqualReplicas += r.PlansWithEqualReplicas
 	t.Triggers = TriggerCount{t.Triggers.Armed + r.Triggers.Armed, t.Triggers.Fired + r.Triggers.Fired}
 	for kind, plans := range r.Workloads {
@@ -82,6 +83,7 @@ func (t *CoverageTally) addReport(r Report) {
 // writeTo copies the counts into a report.
 func (t *CoverageTally) writeTo(r *Report, cells []Cell) {
 	r.Plans = t.Plans
+	r.Activity = t.Activity
 	r.PlansWithEqualReplicas = t.PlansWithEqualReplicas
 	r.Actions = t.Actions
 	r.Triggers = t.Triggers
@@ -113,6 +115,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		all.Time = all.Time.Plus(r.Time)
 		all.Runs += r.Runs
 		all.FaultSet = max(all.FaultSet, r.FaultSet)
+		all.Failovers = all.Failovers.plus(r.Failovers)
 		all.Calls = all.Calls.plus(r.Calls)
 		all.Graphs = all.Graphs.plus(r.Graphs)
 		all.Code = all.Code.plus(r.Code)

@@ -24,7 +24,7 @@ func (r Report) Summary() summary.Summary {
 	if r.Cells == 0 && r.Calls == nil { // link graphs and holds target no cluster state
 		states = nil
 	}
-	rows := slices.Concat(r.callRows(), r.Graphs.rows(), r.Code.rows(), states, r.missedCellRows(),
+	rows := slices.Concat(r.activityRows(), r.callRows(), r.Graphs.rows(), r.Code.rows(), states, r.missedCellRows(),
 		r.countRows(), r.unverifiedRows())
 	coverage := summary.Section{Rows: rows, Table: r.coverageTable(), Untried: r.untriedTable()}
 	return r.withCodeStalls(r.withStalls(r.Summarize(effort, coverage)))

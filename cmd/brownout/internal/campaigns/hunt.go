@@ -43,6 +43,9 @@ power loss with names: synced is repeated with the default model, to show
 whether it is only a POSIX compliance gap. Run the command again with the same
 --out to continue a hunt.
 
+If the store has a leader, most plans of the first two minutes take it down
+several times in a row, each time for longer than a failover takes.
+
 With an HTTP load, the hunt first learns the calls between the services from a
 fault-free run, and tries errors, delays and lost replies on each call.
 
@@ -130,6 +133,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if s.shouldLearnCalls() {
 		h.UseCalls(s.plan.Load, s.maySelectFault)
 	}
+	h.UseFailovers()
 	h.UseGraphs(s.selectGraphs(), target.FailoverTime(s.plan.Target))
 	if filterSelects(opt.faults, plan.CodeDelay) {
 		h.UseCode(s.codeOptions(file, opt.Overrides))

@@ -286,7 +286,7 @@ func (s *faultSearch) checkOutputDir() error {
 	return err
 }
 
-var searchOutputNamePattern = regexp.MustCompile(`^(run|calls|graphs|code|try|found|stuck|stall)-\d+`)
+var searchOutputNamePattern = regexp.MustCompile(`^(run|failovers|calls|graphs|code|try|found|stuck|stall)-\d+`)
 
 // concludeSearch writes the page of the search in dir, and prints its report. It returns a nonzero exit code as an
 // error.

@@ -1,0 +1,130 @@
+package hunt
+
+import (
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/report/summary"
+	"brownout/internal/run"
+)
+
+// Activity counts what the stores of a hunt were seen to go through. A pass says nothing about the code for the rest.
+type Activity struct {
+	Clusters  int `json:"clusters"`
+	Elections int `json:"elections"` // without each cluster's first
+	Crashes   int `json:"crashes"`   // exits of a node under load
+	// WithSnapshot counts the clusters on which a node has logged a snapshot, and WithAllLeaders those on which each
+	// replica has led.
+	WithSnapshot   int `json:"clusters_with_snapshot"`
+	WithAllLeaders int `json:"clusters_with_all_leaders"`
+}
+
+func (a Activity) plus(other Activity) Activity {
+	return Activity{
+		Clusters:       a.Clusters + other.Clusters,
+		Elections:      a.Elections + other.Elections,
+		Crashes:        a.Crashes + other.Crashes,
+		WithSnapshot:   a.WithSnapshot + other.WithSnapshot,
+		WithAllLeaders: a.WithAllLeaders + other.WithAllLeaders,
+	}
+}
+
+// No interface reports a snapshot of any program, but most programs log one.
+var (
+	snapshotLine = regexp.MustCompile(
+		`(?i)\b(tak(ing|en)|took|creat(ing|ed)|sav(ing|ed)|install(ing|ed)|restor(ing|ed))\b[\w ]{0,16} snapshot\b` +
+			`|\bsnapshot (complete|taken|created|saved|installed)|\bsnapshotting\b`)
+	negation = regexp.MustCompile(`(?i)\b(no|not|nothing|skip\w*|fail\w*|error|disabled)\b`)
+)
+
+// readActivity returns the activity of one run.
+func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity, error) {
+	activity := Activity{Clusters: 1}
+	neverLed := slices.Clone(replicas)
+	var leaders run.LeaderTracker
+
+	for _, e := range events {
+		if e.Type == run.LoadEnded {
+			break
+		}
+		if e.Type == run.NodeExited && e.T > 0 {
+			activity.Crashes++
+		}
+		if e.Type != run.LeaderChanged {
+			continue
+		}
+
+		if newLeaders, isFirst := leaders.Observe(run.NewLeaderEvent(e)); !isFirst && e.T > 0 {
+			activity.Elections += newLeaders
+		}
+		neverLed = slices.DeleteFunc(neverLed, func(node string) bool { return node == e.Node })
+	}
+	if len(neverLed) == 0 {
+		activity.WithAllLeaders = 1
+	}
+
+	hasSnapshot, err := hasLoggedSnapshot(runDir)
+	if hasSnapshot {
+		activity.WithSnapshot = 1
+	}
+	return activity, err
+}
+
+func hasLoggedSnapshot(runDir fs.FS) (bool, error) {
+	files, _ := fs.Glob(runDir, run.NodesDir+"/*/std*.log") // The pattern is valid.
+	for _, file := range files {
+		log, err := fs.ReadFile(runDir, file)
+		if err != nil {
+			return false, err
+		}
+
+		for line := range strings.Lines(string(log)) {
+			if strings.Contains(line, "napshot") && snapshotLine.MatchString(line) && !negation.MatchString(line) {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+// activityRows say what a store with a leader went through, what it did not, and how to reach that.
+func (r Report) activityRows() []summary.Row {
+	activity, failovers := r.Activity, r.Failovers
+	if failovers == nil || activity.Clusters == 0 {
+		return nil
+	}
+
+	seen := fmt.Sprintf("%s and %s; a snapshot on %d of %s, and each replica led on %d",
+		quantity.Plural(activity.Elections, "election"), quantity.Plural(activity.Crashes, "crash"),
+		activity.WithSnapshot, quantity.Plural(activity.Clusters, "cluster"), activity.WithAllLeaders)
+	rows := []summary.Row{{Label: "Seen", Text: seen}}
+	if mostWereMeasured := 2*failovers.Completed > failovers.Outages; mostWereMeasured {
+		rows = append(rows, summary.Row{IsDetail: true, Text: fmt.Sprintf(
+			"%d of %d outages of the leader ended in a failover, which takes %s",
+			failovers.Completed, failovers.Outages, quantity.Time(int64(failovers.medianTime())))})
+	}
+
+	var missing, remedies []string
+	note := func(isMissing bool, what, remedy string) {
+		if isMissing {
+			missing = append(missing, what)
+			remedies = append(remedies, remedy)
+		}
+	}
+	note(activity.Elections == 0, "an election", "shorten the store's election timeout, or raise --for")
+	note(activity.Elections > 0 && activity.WithAllLeaders == 0, "each replica as the leader", "raise --for")
+	note(activity.Crashes == 0, "a crash", "allow process.kill or power.loss")
+	note(activity.WithSnapshot == 0, "a snapshot in a node's log",
+		"let the store take and log a snapshot every 100 writes, and keep about 200 log entries")
+
+	if missing == nil {
+		return rows
+	}
+	return append(rows,
+		summary.Row{Label: "Not seen", Text: strings.Join(missing, "; ")},
+		summary.Row{Label: "To reach", Text: strings.Join(remedies, "; ")})
+}

@@ -1,0 +1,64 @@
+package hunt
+
+import (
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"brownout/internal/run"
+)
+
+func TestActivityCountsOnlyWhatWasSeenUnderLoad(t *testing.T) {
+	events := []run.Event{
+		leaderEvent(-2*time.Second, "n1"), exitEvent(-second, true), leaderEvent(time.Second, ""),
+		leaderEvent(2*time.Second, "n1"), exitEvent(3*second, true), leaderEvent(4*time.Second, "n2"),
+		{T: 5 * second, Type: run.LoadEnded},
+		exitEvent(6*second, true), leaderEvent(7*time.Second, "n3"),
+	}
+
+	for _, tt := range []struct {
+		replicas []string
+		want     Activity
+	}{
+		{[]string{"n1", "n2", "n3"}, Activity{Clusters: 1, Elections: 1, Crashes: 1}},
+		{[]string{"n1", "n2"}, Activity{Clusters: 1, Elections: 1, Crashes: 1, WithAllLeaders: 1}},
+	} {
+		if got, err := readActivity(fstest.MapFS{}, events, tt.replicas); got != tt.want || err != nil {
+			t.Errorf("%v: %+v, %v; want %+v", tt.replicas, got, err, tt.want)
+		}
+	}
+}
+
+func TestSnapshotCountsOnlyIfANodeLogsOne(t *testing.T) {
+	for line, want := range map[string]bool{
+		"[INFO] snapshot: creating new snapshot: path=/data/1":       true,
+		`{"level":"info","msg":"saved snapshot to disk"}`:            true,
+		"Installed remote snapshot":                                  true,
+		"Snapshotting: 0x100 to /data/snapshot.100":                  true,
+		`{"msg":"starting","snapshot-count":10000}`:                  false,
+		"[ERROR] error creating snapshot: disk full":                 false,
+		"no snapshot found; restoring from a snapshot is not needed": false,
+	} {
+		if got, err := hasLoggedSnapshot(fstest.MapFS{"nodes/n1/stderr.log": {Data: []byte(line)}}); got != want {
+			t.Errorf("%s: %t, %v", line, got, err)
+		}
+	}
+}
+
+func TestPassSaysWhatWasNotSeenAndHowToReachIt(t *testing.T) {
+	r := Report{Runs: 2, Plans: 4, Failovers: &FailoverCoverage{}}
+	r.Activity = Activity{Clusters: 2, Elections: 9, Crashes: 3, WithAllLeaders: 1}
+	screen := strings.Join(strings.Fields(screenOf(t, r)), " ")
+
+	for _, want := range []string{"Seen 9 elections and 3 crashes", "Not seen a snapshot", "To reach let the store"} {
+		if !strings.Contains(screen, want) {
+			t.Errorf("want %q in: %s", want, screen)
+		}
+	}
+
+	r.Activity.WithSnapshot = 1
+	if screen := screenOf(t, r); strings.Contains(screen, "Not seen") {
+		t.Errorf("nothing is missing, but:\n%s", screen)
+	}
+}

@@ -1,0 +1,211 @@
+package hunt
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/search"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// A failoverSearch is the part of a hunt that injects failover plans. It measures how long the store takes to replace
+// its leader, and gives the outages of later runs a length to match.
+type failoverSearch struct {
+	runSeries
+	planner *failoverPlanner
+	// otherRunsAtStart is the value of Hunter.runsStarted when this part last started a run.
+	otherRunsAtStart int
+}
+
+const (
+	// openingTime is the first part of a hunt, in which most runs inject failover plans and none injects link graphs.
+	openingTime = 2 * time.Minute
+
+	// Replicas are compared at the end of a run, so the first runs are short.
+	minFailoverPlansPerRun = 2
+	maxFailoverPlansPerRun = 8
+
+	// assumedFailoverTime applies until a run has measured one.
+	assumedFailoverTime = 2 * time.Second
+	// maxOutageLength is the outage after which a store counts as one that does not replace its leader.
+	maxOutageLength = 30 * time.Second
+	// outageLengthStep rounds the length, so that a seed usually gives the same plans although the measurements vary.
+	outageLengthStep = 500 * time.Millisecond
+	maxFailoverTimes = 31
+
+	minLightRate = 30 // operations per second
+)
+
+// FailoverCoverage holds what the outages of a hunt's failover plans have shown.
+type FailoverCoverage struct {
+	Runs    int `json:"runs"`    // number of runs of failover plans, which [Report.Runs] includes
+	Outages int `json:"outages"` // number of outages of the leader that lasted for their planned time
+	// Completed counts the outages during which another node became the leader.
+	Completed int `json:"completed"`
+	// Times has the failover times of the latest outages. One without a failover counts with twice its length.
+	Times []time.Duration `json:"times_ns"`
+}
+
+func (c *FailoverCoverage) numRuns() int {
+	if c == nil {
+		return 0
+	}
+	return c.Runs
+}
+
+// plus returns the coverage of two shards. Either may be nil.
+func (c *FailoverCoverage) plus(other *FailoverCoverage) *FailoverCoverage {
+	if c == nil || other == nil {
+		return cmp.Or(c, other)
+	}
+	return &FailoverCoverage{
+		Runs:      c.Runs + other.Runs,
+		Outages:   c.Outages + other.Outages,
+		Completed: c.Completed + other.Completed,
+		Times:     slices.Concat(c.Times, other.Times),
+	}
+}
+
+func (c *FailoverCoverage) medianTime() time.Duration {
+	if len(c.Times) == 0 {
+		return assumedFailoverTime
+	}
+	return stats.Quantile(c.Times, 0.5)
+}
+
+// outageLength leaves time for an election that is slower than most, and for the new leader's first writes.
+func (c *FailoverCoverage) outageLength() time.Duration {
+	length := c.medianTime() * 3 / 2
+	if c.Completed == 0 && c.Outages > 0 {
+		length = slices.Max(c.Times)
+	}
+	return length.Round(outageLengthStep) + outageLengthStep
+}
+
+// add records each fault of a run that hit the leader for at least minLength, and that spared another node.
+func (c *FailoverCoverage) add(events []run.Event, minLength time.Duration) {
+	var leader string
+	for i, e := range events {
+		if e.Type == run.LeaderChanged {
+			leader = cmp.Or(e.Node, leader)
+		}
+		if e.Type != run.FaultFired || !isOutageOf(leader, e) {
+			continue
+		}
+
+		took, isCompleted := timeToFailover(leader, e, events[i:])
+		if !isCompleted && took < minLength {
+			continue
+		}
+		c.Outages++
+		if isCompleted {
+			c.Completed++
+		} else {
+			took *= 2
+		}
+		c.Times = append(c.Times[max(0, len(c.Times)-maxFailoverTimes+1):], took)
+	}
+}
+
+// isOutageOf reports whether a fault stops or cuts off one node alone.
+func isOutageOf(node string, fired run.Event) bool {
+	isOutage := slices.ContainsFunc(leaderOutages, func(t faultTemplate) bool { return t.kind == fired.Kind })
+	return isOutage && slices.Contains(fired.Site().CommonEndpoints(), node)
+}
+
+// timeToFailover returns the time from a fault until another node led, or else until the fault ended.
+func timeToFailover(leader string, fired run.Event, later []run.Event) (took time.Duration, isCompleted bool) {
+	for _, e := range later {
+		isCompleted = e.Type == run.LeaderChanged && e.Node != "" && e.Node != leader
+		if isCompleted || (e.Type == run.FaultHealed && e.Fault == fired.Fault) {
+			return time.Duration(e.T - fired.T), isCompleted
+		}
+	}
+	return 0, false
+}
+
+// UseFailovers makes the hunt inject failover plans, if the target has a leader. It does nothing in a resumed hunt that
+// began without them.
+func (h *Hunter) UseFailovers() {
+	planner := h.Generator.newFailoverPlanner()
+	if planner == nil || (h.Report.Failovers == nil && h.Report.Runs > 0) {
+		return
+	}
+
+	h.Report.Failovers = cmp.Or(h.Report.Failovers, &FailoverCoverage{Times: []time.Duration{}})
+	h.failovers = &failoverSearch{runSeries: h.newRunSeries("failovers", &h.Report.Failovers.Runs), planner: planner}
+}
+
+// numRunning returns the number of runs in progress. f may be nil.
+func (f *failoverSearch) numRunning() int {
+	if f == nil {
+		return 0
+	}
+	return f.running
+}
+
+// isInDoubt reports whether the store may never replace its leader. One run at a time then tries longer outages.
+func (f *failoverSearch) isInDoubt() bool {
+	return f.Report.Failovers.Runs > 0 && f.Report.Failovers.Completed == 0
+}
+
+// hasPriority reports whether the hunt is in its opening. f may be nil.
+func (f *failoverSearch) hasPriority() bool {
+	return f != nil && f.calls == nil && f.SearchTime() < openingTime && !f.isInDoubt()
+}
+
+// hasTurn reports whether a free slot goes to the failover plans, while the given number of random runs is in progress.
+// Those get the third slot in the opening, and every second one later. f may be nil.
+func (f *failoverSearch) hasTurn(others int) bool {
+	switch {
+	case f == nil:
+		return false
+	case f.hasPriority():
+		return f.running < 2 || others > 0
+	case f.running == 0:
+		return f.runsStarted > f.otherRunsAtStart
+	}
+	return f.running < others
+}
+
+// next returns the next run of failover plans, or nil. f may be nil.
+func (f *failoverSearch) next() *search.Job {
+	if f == nil || f.calls.hasUntriedFaults() {
+		return nil
+	}
+	length := f.Report.Failovers.outageLength()
+	if f.isInDoubt() && (f.running > 0 || length > maxOutageLength) {
+		return nil
+	}
+
+	s := f.session(f.Campaign.Shard.GlobalIndex(f.started), min(length, maxOutageLength))
+	if !f.hasTimeFor(s) {
+		return nil
+	}
+	f.otherRunsAtStart = f.runsStarted
+
+	return f.newSessionJob(s, func(r search.Round, o search.RunResult) (bool, error) {
+		f.Report.Failovers.add(o.Events, length*9/10)
+		return o.HasVerdict() || o.Excused, f.recordRun(s.withStartedPlans(o.Events), r, o)
+	})
+}
+
+func (f *failoverSearch) session(number int, outageLength time.Duration) Session {
+	count := min(minFailoverPlansPerRun+f.started/4, maxFailoverPlansPerRun)
+	if f.isInDoubt() {
+		count = 1
+	}
+	plans := f.planner.draw(number, count, outageLength)
+
+	// TCP and many stores double the time between retries, so a node may stay behind for as long as it was cut off.
+	like, _ := f.caseOfRun(number)
+	like.Recover = max(like.Recover, search.MinRecoveryTimeout) + max(longLag, 2*outageLength)
+
+	// Under the full load, a node that returns may always need a snapshot, which hides how the store repairs a log.
+	if hasLightLoad := number%3 == 1; hasLightLoad {
+		like.Rate = min(like.Rate, max(like.Rate/3, minLightRate))
+	}
+	return NewSession(like, plans)
+}

@@ -1,0 +1,185 @@
+package hunt
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/internal/campaign/search"
+	"brownout/internal/run"
+)
+
+func leaderEvent(at time.Duration, node string) run.Event {
+	return run.Event{T: int64(at), Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{})}
+}
+
+func leaderOutagesOf(p Plan) []search.Fault {
+	sparesLeader := func(f search.Fault) bool { return !strings.Contains(string(f.Params), roleLeader) }
+	return slices.DeleteFunc(slices.Clone(p.Faults), sparesLeader)
+}
+
+func TestFailoverPlansTakeTheLeaderDownAtLeastTwiceInEveryWay(t *testing.T) {
+	const length = 2500 * time.Millisecond
+	planner := NewGenerator(1, threeNodes, supportsAll).newFailoverPlanner()
+	plans := planner.draw(0, len(slowBackgrounds), length)
+
+	var outageKinds, otherKinds []string
+	for _, p := range plans {
+		outages := leaderOutagesOf(p)
+		if len(outages) < 2 || p.Faults[p.Main] != outages[0] {
+			t.Fatalf("want at least two outages, the first as the main fault: %v", p)
+		}
+		for i, outage := range outages {
+			if outage.For != length || (i > 0 && outage.At < outages[i-1].End()) {
+				t.Errorf("want outages of %v, one after another: %v", length, outages)
+			}
+		}
+
+		for _, f := range p.Faults {
+			if slices.Contains(outages, f) {
+				outageKinds = append(outageKinds, f.Kind)
+			} else {
+				otherKinds = append(otherKinds, f.Kind)
+			}
+		}
+	}
+
+	for _, kind := range []string{"net.partition", "process.pause", "gc.pause", "power.loss", "process.kill"} {
+		if !slices.Contains(outageKinds, kind) {
+			t.Errorf("no outage is a %s", kind)
+		}
+	}
+	for _, kind := range []string{"net.delay", "net.rate", "cpu.quota", "disk.delay", "gc.pause", "power.loss"} {
+		if !slices.Contains(otherKinds, kind) {
+			t.Errorf("no outage comes with a %s", kind)
+		}
+	}
+	if again := planner.draw(0, len(plans), length); !reflect.DeepEqual(again, plans) {
+		t.Error("the same run got other plans")
+	}
+}
+
+func TestFailoverPlansUseOnlyFaultsThatTheHuntMayInject(t *testing.T) {
+	onlyKills := func(f search.Fault) bool { return f.Kind == "process.kill" }
+	for _, p := range NewGenerator(1, threeNodes, onlyKills).newFailoverPlanner().draw(0, 8, time.Second) {
+		if slices.ContainsFunc(p.Faults, func(f search.Fault) bool { return !onlyKills(f) }) {
+			t.Errorf("want only kills: %v", p.Faults)
+		}
+	}
+
+	hasNoLeader := func(f search.Fault) bool { return !strings.Contains(string(f.Params), roleLeader) }
+	if NewGenerator(1, threeNodes, hasNoLeader).newFailoverPlanner() != nil {
+		t.Error("a store without a leader gets failover plans")
+	}
+}
+
+func TestOutageLengthFollowsTheMeasuredFailoverTime(t *testing.T) {
+	const ms = time.Millisecond
+	// fault returns the events of a fault from 1 s to 4 s, while n1 leads.
+	fault := func(kind string, nodes []string, meanwhile ...run.Event) []run.Event {
+		fired := run.Event{T: second, Type: run.FaultFired, Fault: "f1", Kind: kind, Nodes: nodes}
+		healed := run.Event{T: 4 * second, Type: run.FaultHealed, Fault: "f1"}
+		return slices.Concat([]run.Event{leaderEvent(-time.Second, "n1"), fired}, meanwhile, []run.Event{healed})
+	}
+	n1 := []string{"n1"}
+
+	for _, tt := range []struct {
+		name               string
+		events             []run.Event
+		outages, completed int
+		want               time.Duration
+	}{
+		{"no fault", nil, 0, 0, 3500 * ms},
+		{"a quick failover", fault("process.pause", n1, leaderEvent(1600*ms, "n2")), 1, 1, 1500 * ms},
+		{
+			"a slow failover", fault("net.partition", []string{"n1>n2", "n1>n3"},
+				leaderEvent(1500*ms, ""), leaderEvent(3800*ms, "n3")),
+			1, 1, 4500 * ms,
+		},
+		{"no failover", fault("process.pause", n1, leaderEvent(2000*ms, "n1")), 1, 0, 6500 * ms},
+		{"a follower", fault("process.pause", []string{"n2"}), 0, 0, 3500 * ms},
+		{"all nodes", fault("power.loss", []string{"n1", "n2", "n3"}), 0, 0, 3500 * ms},
+		{"a slow disk", fault("disk.delay", n1), 0, 0, 3500 * ms},
+		{"a run that ends early", fault("process.pause", n1)[:2], 0, 0, 3500 * ms},
+	} {
+		var c FailoverCoverage
+		c.add(tt.events, 3*time.Second)
+		if c.Outages != tt.outages || c.Completed != tt.completed || c.outageLength() != tt.want {
+			t.Errorf("%s: %+v gives outages of %v, want %v", tt.name, c, c.outageLength(), tt.want)
+		}
+	}
+}
+
+// huntWithFailovers hunts in a correct store whose failover takes the given time. It returns the start of each run, by
+// the kind of the run.
+func huntWithFailovers(
+	t *testing.T, failoverTime time.Duration, jobs int,
+) (r Report, starts map[string][]time.Duration) {
+	starts = map[string][]time.Duration{}
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		began := time.Now()
+
+		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			kind, _, _ := strings.Cut(r.Label, " ")
+			starts[kind] = append(starts[kind], time.Since(began)-r.Length())
+			if kind != "failovers" {
+				return cleanResult, nil, nil
+			}
+
+			outage := leaderOutagesOf(Plan{Faults: r.Faults})[0]
+			end := run.Event{T: int64(outage.For), Type: run.FaultHealed}
+			if failoverTime < outage.For {
+				end = leaderEvent(failoverTime, "n2")
+			}
+			fired := run.Event{Type: run.FaultFired, Kind: outage.Kind, Nodes: []string{"n1"}}
+			return cleanResult, []run.Event{leaderEvent(-1, "n1"), fired, end}, nil
+		}), t.TempDir())
+
+		h.Jobs, h.TimeLimit = jobs, 20*time.Minute
+		h.UseFailovers()
+		h.UseGraphs(Graphs(threeNodes), 0)
+		var err error
+		if r, err = h.Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
+	return r, starts
+}
+
+func TestHuntOpensWithFailoversAndLaterReachesItsOtherPlans(t *testing.T) {
+	for _, jobs := range []int{1, 3} {
+		r, starts := huntWithFailovers(t, time.Second, jobs)
+		inOpening := func(kind string) int {
+			isLater := func(start time.Duration) bool { return start > openingTime/2 }
+			return len(slices.DeleteFunc(slices.Clone(starts[kind]), isLater))
+		}
+
+		if inOpening("failovers") <= inOpening("run") || inOpening("graphs") > 0 {
+			t.Errorf("%d jobs: the hunt does not open with failovers: %v", jobs, starts)
+		}
+		if len(starts["run"]) == 0 || len(starts["graphs"]) == 0 || slices.Max(starts["failovers"]) < openingTime {
+			t.Errorf("%d jobs: a kind of run is missing after the opening: %v", jobs, starts)
+		}
+		if got := r.Failovers.outageLength(); got != 2*time.Second {
+			t.Errorf("%d jobs: outages of %v, want 2s", jobs, got)
+		}
+	}
+}
+
+func TestHuntLengthensOutagesUntilTheStoreFailsOverOrCannot(t *testing.T) {
+	slow, _ := huntWithFailovers(t, 12*time.Second, 3)
+	if got := slow.Failovers.outageLength(); got < 12*time.Second || slow.Failovers.Completed < 3 {
+		t.Errorf("a failover of 12s gets outages of %v: %+v", got, slow.Failovers)
+	}
+
+	if never, _ := huntWithFailovers(t, time.Hour, 3); never.Failovers.Runs > 6 {
+		t.Errorf("a store without failover got %d runs of failover plans", never.Failovers.Runs)
+	}
+}
