@@ -29,6 +29,15 @@ const (
 	connsPerPeer      = 3
 )
 
+// These settings are for tests. With the library's defaults, a failover takes over 2 s, and the first snapshot needs
+// two minutes and 8192 entries, so a test would never run the code for snapshots.
+const (
+	electionTimeout   = 500 * time.Millisecond
+	snapshotInterval  = 200 * time.Millisecond // how often Raft checks whether a snapshot is due
+	snapshotThreshold = 100                    // log entries between two snapshots
+	trailingLogs      = 200                    // a follower that lags by more entries needs a snapshot
+)
+
 func main() {
 	httpAddr := flag.String("http", "127.0.0.1:8080", "address at which clients and other nodes reach the HTTP API")
 	raftAddr := flag.String("raft", "127.0.0.1:7000", "address at which other nodes reach Raft")
@@ -75,13 +84,16 @@ func main() {
 
 // startRaft starts a Raft node, with the log and the snapshots that dir holds from earlier starts.
 func startRaft(self raft.Server, dir string, fsm raft.FSM) (*raft.Raft, error) {
-	snapshots, err := raft.NewFileSnapshotStore(dir, snapshotsKept, os.Stderr) // also creates dir
+	snapshots, err := openSnapshots(dir) // also creates dir
 	if err != nil {
 		return nil, fmt.Errorf("open the snapshots: %w", err)
 	}
 	logs, err := raftboltdb.NewBoltStore(filepath.Join(dir, "raft.db"))
 	if err != nil {
 		return nil, fmt.Errorf("open the log: %w", err)
+	}
+	if err := syncDir(dir); err != nil {
+		return nil, fmt.Errorf("sync the data directory: %w", err)
 	}
 	transport, err := raft.NewTCPTransport(string(self.Address), nil, connsPerPeer, timeout, os.Stderr)
 	if err != nil {
@@ -91,6 +103,12 @@ func startRaft(self raft.Server, dir string, fsm raft.FSM) (*raft.Raft, error) {
 	config := raft.DefaultConfig()
 	config.LocalID = self.ID
 	config.LogLevel = "info"
+	config.HeartbeatTimeout = electionTimeout
+	config.ElectionTimeout = electionTimeout
+	config.LeaderLeaseTimeout = electionTimeout / 2
+	config.SnapshotInterval = snapshotInterval
+	config.SnapshotThreshold = snapshotThreshold
+	config.TrailingLogs = trailingLogs
 	return raft.NewRaft(config, fsm, logs, logs, snapshots, transport)
 }
 

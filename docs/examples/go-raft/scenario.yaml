@@ -1,7 +1,8 @@
-# A hashicorp/raft service loses its leader to a partition, and then all of its nodes lose power.
+# A hashicorp/raft service goes through a minute of failovers and power losses.
 # To see a stale read, add --set target.env.READS=stale. Each node then answers reads from its own copy.
 version: 1
 name: go-raft
+extends: raft-minute  # the timeline and the expectations
 target:
   kind: exec
   port: 8080
@@ -22,13 +23,3 @@ target:
 workload:
   keys: {count: 20}
   load: {rate: 100/s}
-timeline:
-  baseline: 2s
-  faults:
-    - {at: 0s, for: 5s, net.partition: {isolate: leader}}
-    - {at: 13s, for: 3s, power.loss: {on: all}}
-  recovery: 8s
-expect:
-  - linearizable
-  - no acknowledged write is lost
-  - time_to_catch_up(net.partition) < 8s

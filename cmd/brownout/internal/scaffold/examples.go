@@ -34,7 +34,7 @@ var Examples = []example{
 		debian:   []string{"mariadb-server"},
 	},
 	{
-		Name: "galera", summary: "A MariaDB Galera cluster has a partition, then a power loss",
+		Name: "galera", summary: "A MariaDB Galera cluster has a minute of failovers",
 		scenario: "examples/mariadb/galera.yaml", files: []string{"galera-node.sh"},
 		debian: []string{"mariadb-server", "galera-4", "rsync", "lsof"},
 	},
@@ -94,8 +94,10 @@ var Examples = []example{
 	},
 	{
 		Name: "go-raft", summary: "A service on hashicorp/raft has a partition, then a power loss",
-		scenario:   "examples/go-raft/scenario.yaml",
-		files:      []string{"main.go", "api.go", "store.go", "go.mod", "go.sum", "raftkv_test.go", "github-workflow.yml"},
+		scenario: "examples/go-raft/scenario.yaml",
+		files: []string{
+			"main.go", "api.go", "store.go", "snapshots.go", "go.mod", "go.sum", "raftkv_test.go", "github-workflow.yml",
+		},
 		hasGoTests: true,
 		needs:      "Go 1.25 or later",
 		prepare:    []string{"CGO_ENABLED=0 go build -o raftkv ."},
