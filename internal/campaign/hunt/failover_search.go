@@ -146,6 +146,9 @@ func (f *failoverSearch) numRunning() int {
 	return f.running
 }
 
+// hasStarted reports whether a run of failover plans has started. f may be nil.
+func (f *failoverSearch) hasStarted() bool { return f != nil && f.started > 0 }
+
 // isInDoubt reports whether the store may never replace its leader. One run at a time then tries longer outages.
 func (f *failoverSearch) isInDoubt() bool {
 	return f.Report.Failovers.Runs > 0 && f.Report.Failovers.Completed == 0

@@ -173,6 +173,19 @@ func TestHuntOpensWithFailoversAndLaterReachesItsOtherPlans(t *testing.T) {
 	}
 }
 
+func TestShortHuntStartsNoRandomPlansAfterItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		passes := func(search.Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil }
+		h := newTestHunter(fakeTestbed(passes), t.TempDir())
+		h.TimeLimit = 25 * time.Second
+		h.UseFailovers()
+
+		if r, err := h.Run(t.Context()); err != nil || r.Runs != 1 || r.Failovers.Runs != 1 {
+			t.Errorf("%d runs, %+v, %v; want only one run, of failover plans", r.Runs, r.Failovers, err)
+		}
+	})
+}
+
 func TestHuntLengthensOutagesUntilTheStoreFailsOverOrCannot(t *testing.T) {
 	slow, _ := huntWithFailovers(t, 12*time.Second, 3)
 	if got := slow.Failovers.outageLength(); got < 12*time.Second || slow.Failovers.Completed < 3 {

@@ -185,7 +185,8 @@ func (h *Hunter) nextWithoutGraphs(running int) *search.Job {
 		return nil
 	}
 	s := h.queuedSessions[0]
-	if h.runsStarted > h.firstRun && !h.CanStartTrial(s.Before+s.Plans[0].length()+search.NodeCheckTime) {
+	isRequired := h.runsStarted == h.firstRun && !h.failovers.hasStarted()
+	if !isRequired && !h.CanStartTrial(s.Before+s.Plans[0].length()+search.NodeCheckTime) {
 		return nil
 	}
 	h.queuedSessions = h.queuedSessions[1:]

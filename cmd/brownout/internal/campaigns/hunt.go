@@ -76,7 +76,7 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 	addSearchFlags(cmd, &opt, execute.FlagHelp{
 		"for":     "search time; runs are cancelled at most --confirm plus --shrink later",
 		"seed":    "random seed (default: random, or that of the hunt in --out)",
-		"dry-run": "print the scenario of the first run and exit",
+		"dry-run": "print the scenario of the first random plans and exit",
 	})
 	f := cmd.Flags()
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
