@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"brownout/kvserver/internal/logstore"
 	"brownout/kvserver/slots"
 )
 
@@ -43,6 +44,10 @@ func (l flakyLog) StoreLogs(logs []*raft.Log) error {
 	}
 	return l.LogStore.StoreLogs(logs)
 }
+
+// IsMonotonic implements [raft.MonotonicLogStore]. Without it, Raft keeps a follower's old entries when it installs a
+// snapshot, and the gap after them stops the next start.
+func (l flakyLog) IsMonotonic() bool { return logstore.IsMonotonic(l.LogStore) }
 
 // TestMemberCanBeReplacedAndChangeSurvivesRestart adds an empty node after a compaction, removes the first leader,
 // and restarts the other nodes.
