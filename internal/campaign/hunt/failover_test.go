@@ -196,3 +196,22 @@ func TestHuntLengthensOutagesUntilTheStoreFailsOverOrCannot(t *testing.T) {
 		t.Errorf("a store without failover got %d runs of failover plans", never.Failovers.Runs)
 	}
 }
+
+func TestRandomPlansAwaitAnElectionForAsLongAsTheStoreNeeds(t *testing.T) {
+	h := &Hunter{Generator: NewGenerator(1, threeNodes, supportsAll)}
+	h.Report.Failovers = &FailoverCoverage{Outages: 1, Completed: 1, Times: []time.Duration{6 * time.Second}}
+
+	elections := 0
+	for _, p := range h.generateSession(0, time.Hour, Coverage{}).Plans {
+		isElection := clusterStateNamed(p.Cell.ClusterState).event == run.LeaderChanged
+		if isElection {
+			elections++
+		}
+		if outlastsFailover := p.Faults[0].For > 6*time.Second; outlastsFailover != isElection {
+			t.Errorf("the plan for %v begins with %v", p.Cell, p.Faults[0])
+		}
+	}
+	if elections == 0 {
+		t.Error("no plan targets an election")
+	}
+}

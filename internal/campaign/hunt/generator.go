@@ -18,6 +18,7 @@ import (
 
 	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 	"brownout/internal/seed"
 	"brownout/internal/target"
 )
@@ -58,6 +59,8 @@ type Generator struct {
 	NoStrictNames bool
 	// FileOps are the frequent file operations of the runs so far; see [Generator.UseTriggers].
 	FileOps []FileOp
+	// OutageLength is how long a leader must fail until another node leads. It is 0 until a run has measured that.
+	OutageLength time.Duration
 
 	replicas               []string // names of the nodes in the first replica set, to which roles refer
 	otherGroups            []otherGroup
@@ -220,6 +223,9 @@ func (d *Generator) randomPlan(r sampler, c Cell) Plan {
 		setup := search.Fault{
 			For: r.randomDuration(m.minLength, m.maxLength), Kind: m.kind,
 			Params: r.fillPlaceholders(m.params, victim),
+		}
+		if needsFailover := m.event == run.LeaderChanged; needsFailover {
+			setup.For = max(setup.For, d.OutageLength)
 		}
 		p.Faults = append(p.Faults, setup)
 		if m.sameNode && (c.Role == roleFollower || c.Role == roleOneNode) {

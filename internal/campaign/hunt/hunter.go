@@ -66,6 +66,10 @@ func (h *Hunter) FirstCase() search.Case {
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
 // in timeLeft.
 func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Coverage) Session {
+	if measured := h.Report.Failovers; measured != nil && measured.Completed > 0 {
+		h.Generator.OutageLength = min(measured.outageLength(), maxOutageLength)
+	}
+
 	like, unreachableStates := h.caseOfRun(number)
 	plans := h.Generator.Draw(number, plansPerRun, coverage, unreachableStates...)
 	s := NewSession(like, plans)
