@@ -34,7 +34,7 @@ var Examples = []example{
 		debian:   []string{"mariadb-server"},
 	},
 	{
-		Name: "galera", summary: "A MariaDB Galera cluster has a minute of failovers",
+		Name: "galera", summary: "A MariaDB Galera cluster has a partition, then a power loss",
 		scenario: "examples/mariadb/galera.yaml", files: []string{"galera-node.sh"},
 		debian: []string{"mariadb-server", "galera-4", "rsync", "lsof"},
 	},
@@ -93,7 +93,7 @@ var Examples = []example{
 			"Call file.Sync() before it replies, and the run passes.",
 	},
 	{
-		Name: "go-raft", summary: "A service on hashicorp/raft has a partition, then a power loss",
+		Name: "go-raft", summary: "A service on hashicorp/raft has a minute of failovers",
 		scenario: "examples/go-raft/scenario.yaml",
 		files: []string{
 			"main.go", "api.go", "store.go", "snapshots.go", "go.mod", "go.sum", "raftkv_test.go", "github-workflow.yml",
