@@ -15,6 +15,7 @@ const (
 	EventsFile    = "events.jsonl"
 	TelemetryFile = "telemetry.jsonl"
 	StacksFile    = "stacks.jsonl"
+	LogMarksFile  = "log-marks.jsonl"
 	ResultFile    = "result.json"
 	JUnitFile     = "junit.xml"
 	SummaryFile   = "summary.md"

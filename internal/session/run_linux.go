@@ -572,6 +572,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	startDriver("fixes", func() error { s.faultInjector.PlayFixes(groupCtx, s.Plan.Fixes); return nil })
 	g.Go(func() error { drivers.Wait(); stop(); return nil })
 	g.Go(func() error { return testbed.WrapStepError("telemetry", s.sampleTelemetry(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("log marks", s.recordLogMarks(groupCtx)) })
 	g.Go(func() error { return testbed.WrapStepError("stacks", s.sampleStacks(groupCtx)) })
 	g.Go(func() error { return testbed.WrapStepError("requests", s.traceRequests(groupCtx)) })
 	g.Go(func() error { return testbed.WrapStepError("watch roles", s.cluster.Watch(groupCtx)) })

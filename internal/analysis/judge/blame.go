@@ -53,8 +53,9 @@ func confirmStoreFailure(rec *record.Record, faults []run.Fault) {
 		rec.Testbed.StoreFailure = nil
 		return
 	}
+	isClientsFailure := history.ClientFailureOf(f.RequestError).Certain()
 	for _, n := range f.Nodes {
-		if !isFailedNode(rec, n.Node) {
+		if !isFailedNode(rec, n.Node) && !isClientsFailure {
 			rec.FailedNodes = append(rec.FailedNodes, n)
 		}
 	}
@@ -106,35 +107,26 @@ func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 	return maxShare
 }
 
-// judgeStoreFailure judges a store that did not start or recover. It returns either the failure, or the reason why the
-// run is inconclusive instead. runProblem is the reason why the run did not go as planned, if any; see
-// [judgement.findRunProblem].
-func (j *judgement) judgeStoreFailure(runProblem findings.Finding) (failed, inconclusive findings.Finding) {
+// doubtStoreFailure returns the doubts that concern only a store that did not start or recover.
+func (j *judgement) doubtStoreFailure() doubts {
 	f := j.rec.Testbed.StoreFailure
 	if f == nil {
-		return findings.Finding{}, findings.Finding{}
+		return nil
 	}
-	switch runProblem.Reason {
-	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
-		return findings.Finding{}, runProblem
-	}
-	if failure := history.ClientFailureOf(f.RequestError); failure.Certain() {
+
+	if broken := history.ClientFailureOf(f.RequestError); broken.Certain() {
 		crash, _ := progress.FindClientCrash(j.rec)
-		j.res.FailedNodes = nil
-		return findings.Finding{},
-			cmp.Or(crash, findings.Finding{Reason: progress.ReasonForClientFailure(failure), Why: f.RequestError})
+		cause := cmp.Or(crash, findings.Finding{Reason: progress.ReasonForClientFailure(broken), Why: f.RequestError})
+		return doubts{{Finding: cause, explains: noRecovery, span: record.AllTime, forbidsPass: true}}
 	}
-	failed = j.describeFailure(f)
+
 	var host findings.Finding
 	host.Reason, host.Why = interference.ExplainFailure(f)
-	excuse := cmp.Or(j.findDamagedFiles(f), host, j.findUnhealedFault(), findNodesLeftDown(j.rec))
+	cause := cmp.Or(j.findDamagedFiles(f), host, j.findUnhealedFault(), findNodesLeftDown(j.rec))
 	if f.StillCatchingUp {
-		excuse = cmp.Or(excuse, findings.Finding{Reason: run.TooLittleData, Why: "it was still catching up"})
+		cause = cmp.Or(cause, findings.Finding{Reason: run.TooLittleData, Why: "it was still catching up"})
 	}
-	if excuse.Why != "" {
-		return findings.Finding{}, findings.Finding{Reason: excuse.Reason, Why: run.WithCaveat(failed.Why, excuse.Why)}
-	}
-	return failed, findings.Finding{}
+	return doubts{{Finding: cause, explains: noRecovery, span: record.AllTime}}
 }
 
 // isRecoveryFailure reports whether a failure at the given stage counts as a failure to start or recover. A failure to

@@ -94,6 +94,11 @@ func TestFailedNodesAreNotListedTwice(t *testing.T) {
 	judgetest.AssertEqual(t, "confirmed failure", rec.Testbed.StoreFailure, failure)
 	judgetest.AssertEqual(t, "nodes of a confirmed failure", rec.FailedNodes, []run.FailedNode{exited, {Node: "n2"}})
 
+	failure.RequestError = string(history.ClientExited)
+	rec = &record.Record{Testbed: record.TestbedEvents{StoreFailure: failure}}
+	confirmStoreFailure(rec, nil)
+	judgetest.AssertEqual(t, "nodes after the client's own failure", rec.FailedNodes, nil)
+
 	failure.Stage = run.StageReads // no read ever succeeded
 	rec = &record.Record{Testbed: record.TestbedEvents{StoreFailure: failure}}
 	confirmStoreFailure(rec, nil)
@@ -133,48 +138,50 @@ func TestStoreFailureIsInconclusiveAfterAnInterruptOrClientCrash(t *testing.T) {
 	failed := findings.Finding{Reason: run.NeverReady, Why: "the store did not start"}
 	exited := string(history.ClientExited)
 	crashed := record.ClientCrashes{Count: 1, FirstText: "first crash", FirstKind: history.ClientExited}
+	withheld := func(reason run.Reason, why string) candidate {
+		return candidate{run.Inconclusive, findings.Finding{Reason: reason, Why: why}}
+	}
 	for _, tt := range []struct {
-		name                         string
-		failure                      *run.FailureData
-		runProblem                   findings.Finding
-		crashes                      record.ClientCrashes
-		wantFailed, wantInconclusive findings.Finding
-		wantNodes                    int
+		name          string
+		failure       *run.FailureData
+		isInterrupted bool
+		crashes       record.ClientCrashes
+		want          candidate
 	}{
+		{name: "no failure", isInterrupted: true},
+		{name: "no excuse", failure: &run.FailureData{Stage: run.StageStart}, want: candidate{run.Fail, failed}},
 		{
-			name: "no failure", runProblem: findings.Finding{Reason: run.WasInterrupted, Why: "interrupted"},
-			wantNodes: 1,
-		},
-		{name: "no excuse", failure: &run.FailureData{Stage: run.StageStart}, wantFailed: failed, wantNodes: 1},
-		{
-			name: "an interrupt", failure: &run.FailureData{},
-			runProblem:       findings.Finding{Reason: run.WasInterrupted, Why: "interrupted"},
-			wantInconclusive: findings.Finding{Reason: run.WasInterrupted, Why: "interrupted"}, wantNodes: 1,
+			name:          "an interrupt",
+			failure:       &run.FailureData{},
+			isInterrupted: true,
+			want:          withheld(run.WasInterrupted, "interrupted"),
 		},
 		{
-			name: "the probe's client exited", failure: &run.FailureData{RequestError: exited},
-			wantInconclusive: findings.Finding{Reason: run.ClientBroken, Why: exited},
+			name:    "the probe's client exited",
+			failure: &run.FailureData{RequestError: exited},
+			want:    withheld(run.ClientBroken, exited),
 		},
 		{
-			name: "the client exited earlier too", failure: &run.FailureData{RequestError: exited}, crashes: crashed,
-			wantInconclusive: findings.Finding{
-				Reason: run.ClientBroken,
-				Why:    "first crash (1 of 9 requests ended that way)",
-			},
+			name:    "the client exited earlier too",
+			failure: &run.FailureData{RequestError: exited},
+			crashes: crashed,
+			want:    withheld(run.ClientBroken, "first crash (1 of 9 requests ended that way)"),
 		},
 		{
-			name: "the nodes make progress", failure: &run.FailureData{Stage: run.StageStart, StillCatchingUp: true},
-			wantInconclusive: findings.Finding{Reason: run.TooLittleData, Why: failed.Why +
-				"; but it was still catching up"}, wantNodes: 1,
+			name:    "the nodes make progress",
+			failure: &run.FailureData{Stage: run.StageStart, StillCatchingUp: true},
+			want:    withheld(run.TooLittleData, failed.Why+"; but it was still catching up"),
 		},
 	} {
-		j := &judgement{rec: &record.Record{}, res: &run.Result{FailedNodes: []run.FailedNode{{Node: "n1"}}}}
+		j := &judgement{rec: &record.Record{}, res: &run.Result{}}
 		j.rec.Testbed.StoreFailure = tt.failure
 		j.rec.History = record.HistorySummary{NumOps: 9, ClientCrashes: tt.crashes}
-		gotFailed, gotInconclusive := j.judgeStoreFailure(tt.runProblem)
-		judgetest.AssertEqual(t, tt.name, []findings.Finding{gotFailed, gotInconclusive},
-			[]findings.Finding{tt.wantFailed, tt.wantInconclusive})
-		judgetest.AssertEqual(t, tt.name+": failed nodes", len(j.res.FailedNodes), tt.wantNodes)
+		if tt.isInterrupted {
+			addInterrupt(j)
+		}
+
+		got := append(j.doubtUser(), j.doubtStoreFailure()...).weigh(j.findNoRecovery())
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestExpectationsOnCallersReportTheirMeasurementAndPosition(t *testing.T) {
 		x := parsedExpectationOf(t, want.Text)
 		x.Line = 9
 
-		got, _ := j.evaluateCallers(x)
+		got := j.evaluate(x)
 		want.File, want.Line = "shop.yaml", 9
 		judgetest.AssertEqual(t, want.Why, got, want)
 	}

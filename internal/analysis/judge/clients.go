@@ -227,7 +227,7 @@ func (j *judgement) periodsOfQueuedMiss(p record.Expectation, v run.Verdict) (pe
 // measureServiceTime evaluates a latency limit on the store's own time, from each request's call to its return.
 func (j *judgement) measureServiceTime(p record.Expectation) (nanos float64, meetsLimit bool) {
 	p.Metric.Service = true
-	if e, _ := j.evaluate(p); e.Verdict != run.Pass {
+	if e := j.evaluate(p); e.Verdict != run.Pass {
 		return 0, false
 	}
 	return p.Measure(j.metricSource(), metric.SamplePolicy{}).Value, true

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
@@ -89,7 +88,7 @@ func TestLimitMissedOnlyInTheQueueOfAFixedPoolFailsWithTheStoresOwnTime(t *testi
 			j.rec.Plan.Load.MaxClients = tt.maxClients
 			p := j.rec.Expectations[0]
 
-			e, _ := j.evaluate(p)
+			e := j.evaluate(p)
 			j.explainFixedPool(p, &e)
 
 			judgetest.AssertEqual(t, "verdict", e.Verdict, run.Fail)
@@ -106,7 +105,7 @@ func TestReasonOfARunNamesTheFixedPoolAndKeepsItsCode(t *testing.T) {
 	j, _ := newTwoPhaseJudgement(t, "p90(put) in recovery < 500ms", sendThroughTwoClients(slowWritesUntil(16*s)))
 	j.rec.Plan.Load.Clients = 2
 
-	j.evaluateExpectations(findings.Finding{})
+	j.evaluateExpectations()
 
 	got := j.firstExpectationWithVerdict(run.Fail)
 	judgetest.AssertEqual(t, "reason", got.Reason, run.ExpectationMissed)

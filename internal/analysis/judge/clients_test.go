@@ -238,7 +238,7 @@ func TestTooFewClientsMakeThroughputInconclusive(t *testing.T) {
 		"throughput in recovery >":      "",
 	} {
 		j, p := newTwoPhaseJudgement(t, text, sendAtHalfRateFrom10s)
-		e, _ := j.evaluate(p)
+		e := j.evaluate(p)
 		judgetest.AssertEqual(t, text, j.findTooFewClients(p, e.Verdict).Why, want)
 	}
 }
@@ -276,7 +276,7 @@ func TestQueueingInTheTestbedIsNotBlamedOnTheStore(t *testing.T) {
 		j, p := newTwoPhaseJudgement(t, tt.text, sendAtHalfRateFrom10s)
 		j.rec.Testbed.Load.Pool = &run.PoolData{IntervalNS: 20 * s, AllBusyNSPerInterval: []int64{0}}
 		tt.edit(j.rec)
-		e, _ := j.evaluate(p)
+		e := j.evaluate(p)
 		judgetest.AssertEqual(t, tt.name, j.findClientQueue(p, e.Verdict).Why, tt.want)
 	}
 }

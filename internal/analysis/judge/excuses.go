@@ -21,7 +21,6 @@ type excuse func(j *judgement, p record.Expectation, v run.Verdict) findings.Fin
 // excuses is in the order of precedence. Interference comes first, because it also keeps the clients busy.
 var excuses = []excuse{
 	(*judgement).findInterference,
-	(*judgement).findProxyErrors,
 	(*judgement).findTooFewClients,
 	(*judgement).findUnsentOps,
 	(*judgement).findClientQueue,
@@ -67,7 +66,7 @@ func (j *judgement) findInterference(p record.Expectation, v run.Verdict) findin
 		j.res.Load.Why = cmp.Or(j.res.Load.Why, why)
 	}
 
-	measured, _ := j.evaluate(p)
+	measured := j.evaluate(p)
 	return findings.Finding{Reason: worst.Source.Reason(), Why: why + describeMargin(measured, bound)}
 }
 
@@ -184,6 +183,6 @@ func (j *judgement) evaluateWith(p record.Expectation, change func(*record.Recor
 	if p.Metric.Name == metric.TimeToRecover {
 		changed.res.Faults = faultResults(changed.rec, changed.res.Phases)
 	}
-	e, _ := changed.evaluate(p)
+	e := changed.evaluate(p)
 	return e
 }

@@ -137,7 +137,7 @@ func TestInconclusiveExpectationNamesTheStallOrHostNoiseThatCausedIt(t *testing.
 		for _, edit := range tt.edits {
 			edit(j.rec)
 		}
-		e, _ := j.evaluate(p)
+		e := j.evaluate(p)
 		excused := j.applyExcuses(p, &e)
 		got := outcome{Verdict: e.Verdict, Load: j.res.Load.Verdict}
 		if excused {

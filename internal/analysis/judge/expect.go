@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,44 +18,83 @@ import (
 	"brownout/internal/run"
 )
 
+// needsTiming reports whether an expectation is about timings or counts.
+func (j *judgement) needsTiming() bool {
+	return slices.ContainsFunc(j.rec.Expectations, func(p record.Expectation) bool {
+		return p.Category() != record.CategoryHistory
+	})
+}
+
+// evaluateExpectations evaluates every expectation, and makes those inconclusive whose result cannot be trusted.
+func (j *judgement) evaluateExpectations() {
+	unsteady := j.unsteadyBaselineReason()
+	j.res.Expectations = []run.Expectation{}
+
+	for _, p := range j.rec.Expectations {
+		e, category := j.evaluate(p), p.Category()
+		lacksBaseline := category == record.CategoryRelativeMetric && unsteady != ""
+		ifMissed, ifMet := j.doubtsAboutExpectation(p)
+
+		switch {
+		case e.Reason == run.RequestsUnanswered:
+			j.explainBoundByUnsentOps(p, &e)
+		case e.Verdict == run.Fail && ifMissed.Why != "":
+			markInconclusive(&e, ifMissed.Finding)
+		case category == record.CategoryHistory || e.Verdict == run.Inconclusive:
+		case e.Verdict == run.Pass && ifMet.Why != "":
+			markInconclusive(&e, ifMet.Finding)
+		case j.applyExcuses(p, &e):
+		case lacksBaseline && j.sameVerdictForBaselineThirds(p, e.Verdict):
+			e.Why = findings.JoinReasons(e.Why,
+				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
+		case lacksBaseline:
+			e.Verdict = run.Inconclusive
+			e.Reason = run.BaselineUnstable
+			e.Why = findings.JoinReasons(e.Why, "the baseline was not steady: "+unsteady)
+		}
+
+		if canFail := ifMissed.Why == "" && !lacksBaseline; canFail && e.Reason == run.LoadNotSent {
+			j.failIfUnanswered(p, &e)
+		}
+		j.explainFixedPool(p, &e)
+		j.res.Expectations = append(j.res.Expectations, e)
+	}
+}
+
+// markInconclusive makes an expectation inconclusive because f may explain its result.
+func markInconclusive(e *run.Expectation, f findings.Finding) {
+	e.Verdict = run.Inconclusive
+	e.Reason = f.Reason
+	e.AddCaveat(f.Why)
+}
+
 // evaluate judges one expectation against the run's metrics. An expectation that could not be parsed is inconclusive.
-func (j *judgement) evaluate(p record.Expectation) (run.Expectation, record.ExpectationCategory) {
-	if p.Err != nil {
-		return run.Expectation{
-			Text: p.Text, File: j.rec.Plan.File, Line: p.Line, Verdict: run.Inconclusive,
-			Reason: run.ExpectationUnsupported, Why: findings.OneLine(p.Err.Error()),
-		}, record.CategoryMetric
+func (j *judgement) evaluate(p record.Expectation) (e run.Expectation) {
+	switch named, isNamed := j.evaluateNamedCheck(p); {
+	case p.Err != nil:
+		e = run.Expectation{Verdict: run.Inconclusive, Reason: run.ExpectationUnsupported}
+		e.Why = findings.OneLine(p.Err.Error())
+	case isNamed:
+		return named
+	case p.Kind == expect.CallsTimeOut:
+		e = callers.JudgeCallTimeouts(j.rec, j.res.Faults, p.CallTimeout)
+	case p.Kind == expect.NoRetryStorm:
+		e = callers.JudgeRetries(callers.CollectRetryEvidence(j.rec, j.res.Faults))
+	case p.Kind == expect.LimitsReached:
+		e = expect.EvalLimitsReached(j.res.Faults)
+	case p.IsAboutMajority():
+		e = j.evaluateMajority(p)
+	default:
+		e = expect.Eval(p.Expression, j.adjustedForTelemetry(p).metricSource())
+		if m := p.Metric; m.IsLatency() { // spell a percentile as the user did, such as p99.9 instead of p999
+			e.Why = strings.Replace(e.Why, m.Name, m.SpellingIn(p.Text), 1)
+		}
+		j.failRecoveryIfNodeFailed(p, &e)
+		j.withholdRecoveryIfRequestFails(p, &e)
 	}
-	if e, ok := j.evaluateNamedCheck(p); ok {
-		return e, record.CategoryHistory
-	}
-	if e, ok := j.evaluateCallers(p); ok {
-		return e, record.CategoryHistory
-	}
-	if p.Kind == expect.LimitsReached {
-		e := expect.EvalLimitsReached(j.res.Faults)
-		e.Text, e.File, e.Line = p.Text, j.rec.Plan.File, p.Line
-		return e, record.CategoryHistory
-	}
-	if p.IsAboutMajority() { // a partition's outcome already allows for the host and the testbed
-		return j.evaluateMajority(p), record.CategoryHistory
-	}
-	e := expect.Eval(p.Expression, j.adjustedForTelemetry(p).metricSource())
-	e.Text = p.Text
-	if m := p.Metric; m.IsLatency() { // spell a percentile as the user did, such as p99.9 instead of p999
-		e.Why = strings.Replace(e.Why, m.Name, m.SpellingIn(p.Text), 1)
-	}
-	e.File = j.rec.Plan.File
-	e.Line = p.Line
-	j.failRecoveryIfNodeFailed(p, &e)
-	j.withholdRecoveryIfRequestFails(p, &e)
-	switch {
-	case p.Kind == expect.Linearizable || p.Kind == expect.Durable:
-		return e, record.CategoryHistory
-	case p.Reference() == "baseline" || p.Metric.Name == metric.TimeToRecover:
-		return e, record.CategoryRelativeMetric
-	}
-	return e, record.CategoryMetric
+
+	e.Text, e.File, e.Line = p.Text, j.rec.Plan.File, p.Line
+	return e
 }
 
 // evaluateNamedCheck evaluates an expectation that refers to a check by name. It returns false for any other
@@ -72,9 +112,6 @@ func (j *judgement) evaluateNamedCheck(p record.Expectation) (run.Expectation, b
 	e.Text = p.Text
 	if p.Kind != expect.NamedCheck && name != checker.Durable {
 		e.Text = name // Show the name of the check that actually ran.
-	}
-	if broken := j.findRunProblem(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.Why != "" {
-		markInconclusive(&e, broken)
 	}
 	return e, true
 }
@@ -146,26 +183,7 @@ func (j *judgement) evaluateMajority(x record.Expectation) run.Expectation {
 	case run.MajorityStalled:
 		e.Verdict = withStall
 	}
-	e.Text = x.Text
-	e.File = j.rec.Plan.File
-	e.Line = x.Line
 	return e
-}
-
-// evaluateCallers evaluates an expectation on callers. It returns false for any other expectation.
-func (j *judgement) evaluateCallers(p record.Expectation) (e run.Expectation, ok bool) {
-	switch p.Kind {
-	case expect.CallsTimeOut:
-		e = callers.JudgeCallTimeouts(j.rec, j.res.Faults, p.CallTimeout)
-	case expect.NoRetryStorm:
-		e = callers.JudgeRetries(callers.CollectRetryEvidence(j.rec, j.res.Faults))
-	default:
-		return e, false
-	}
-	e.Text = p.Text
-	e.File = j.rec.Plan.File
-	e.Line = p.Line
-	return e, true
 }
 
 // metricSource returns the source from which expectations are evaluated. Its metrics are always computed from the

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/judge/internal/checkers"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/analysis/judge/internal/record"
@@ -25,7 +24,7 @@ func TestEvaluatedExpectationKeepsItsFileAndLine(t *testing.T) {
 	} {
 		j, p := newTwoPhaseJudgement(t, text, nil)
 		j.rec.Checker = checkers.RegisterChecker{}
-		e, category := j.evaluate(p)
+		e, category := j.evaluate(p), p.Category()
 		judgetest.AssertEqual(t, text, category, want)
 		judgetest.AssertEqual(t, text, fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text), "scenario.yaml:7: "+text)
 	}
@@ -72,11 +71,17 @@ func TestInterruptMakesAFailedCheckCommandInconclusive(t *testing.T) {
 		{"a violation in an interrupted run", run.Violation, run.Interrupted, run.Fail, ""},
 		{"an undecided command", run.Inconclusive, run.Interrupted, run.Inconclusive, run.CheckFailed},
 	} {
-		j := &judgement{rec: judgetest.NewBareRecord(t), res: &run.Result{}}
+		j := newPassingJudgement(t, withRecordedEvent(run.Event{Type: tt.lastEvent}), withParsedExpectation(t, "check audit"))
 		j.rec.Checker = checkers.RegisterChecker{}
-		j.rec.Events = []run.Event{{Type: tt.lastEvent}}
-		j.res.Checks = []run.Check{{Name: "audit", Verdict: tt.check, Reason: run.CheckFailed}}
-		e, _ := j.evaluate(record.Expectation{Expression: expect.Expression{Kind: expect.NamedCheck, Name: "audit"}})
+		check := []run.Check{{Name: "audit", Verdict: tt.check, Reason: run.CheckFailed}}
+		if tt.check == run.Violation {
+			j.res.Checks = check
+		} else {
+			j.commandChecks = check
+		}
+
+		j.decideVerdict()
+		e := j.res.Expectations[0]
 		judgetest.AssertEqual(t, tt.name, e.Verdict, tt.want)
 		judgetest.AssertEqual(t, tt.name, e.Reason, tt.wantReason)
 	}

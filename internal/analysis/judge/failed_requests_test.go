@@ -50,7 +50,7 @@ func evaluateFirstOf(j *judgement, expectations string) run.Expectation {
 		j.rec.Plan.Expect = append(j.rec.Plan.Expect, plan.Expectation{Text: text})
 	}
 	j.rec.Expectations = record.ParseExpectations(&j.rec.Plan)
-	e, _ := j.evaluate(j.rec.Expectations[0])
+	e := j.evaluate(j.rec.Expectations[0])
 	return e
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/analysis/judge/internal/findings"
@@ -191,16 +193,15 @@ func countActiveClients(rec *record.Record, start, end int64) int {
 	return len(seen) - renamed
 }
 
-// unverifiedFixFinding returns a finding if a fix was not verified to have taken effect.
-func unverifiedFixFinding(f *run.Fix) findings.Finding {
-	name := f.ID + " " + f.Kind
-	if f.Why != "" {
-		name += ": " + f.Why
-	}
-	switch f.TookHold {
-	case run.EffectVerified:
+// findUnverifiedFix returns a finding for the first fix that was not verified to have taken effect.
+func findUnverifiedFix(fixes []run.Fix) findings.Finding {
+	i := slices.IndexFunc(fixes, func(f run.Fix) bool { return f.TookHold != run.EffectVerified })
+	if i < 0 {
 		return findings.Finding{}
-	case run.EffectAbsent:
+	}
+
+	name := strings.TrimSuffix(fixes[i].ID+" "+fixes[i].Kind+": "+fixes[i].Why, ": ")
+	if fixes[i].TookHold == run.EffectAbsent {
 		return findings.Finding{Reason: run.FixUnverified, Why: "a fix had no effect: " + name}
 	}
 	return findings.Finding{Reason: run.FixUnverified, Why: "a fix could not be verified: " + name}

@@ -265,11 +265,11 @@ func TestClientGivenANewIDAfterATimeoutCountsAsOneClient(t *testing.T) {
 
 func TestUnverifiedRemedyIsReportedAsUnmeasuredOrIneffective(t *testing.T) {
 	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.EffectUnmeasured}
-	judgetest.AssertEqual(t, "unmeasured", unverifiedFixFinding(&fix),
+	judgetest.AssertEqual(t, "unmeasured", findUnverifiedFix([]run.Fix{fix}),
 		findings.Finding{Reason: run.FixUnverified, Why: "a fix could not be verified: fix1 leader.move"})
 	fix.TookHold = run.EffectAbsent
 	fix.Why = "n2 still leads"
-	judgetest.AssertEqual(t, "without effect", unverifiedFixFinding(&fix),
+	judgetest.AssertEqual(t, "without effect", findUnverifiedFix([]run.Fix{fix}),
 		findings.Finding{Reason: run.FixUnverified, Why: "a fix had no effect: fix1 leader.move: n2 still leads"})
 }
 

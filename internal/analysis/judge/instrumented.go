@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"brownout/internal/analysis/judge/internal/record"
@@ -15,35 +14,6 @@ import (
 
 // raceCheck is the name of the check that a result has if a node reported a data race.
 const raceCheck = "no data race"
-
-// failOnDataRace fails a run in which a node reported a data race, unless the verdict is a violation. It follows every
-// other decision, because no problem of the host or of a fault can excuse a race.
-func (j *judgement) failOnDataRace() {
-	check, found := findDataRaces(j.rec)
-	if !found {
-		return
-	}
-
-	res := j.res
-	res.Checks = append(res.Checks, check)
-	if res.Verdict == run.Violation {
-		res.Warnings = append(res.Warnings, check.Why)
-		return
-	}
-
-	if res.Verdict == run.Fail {
-		res.Warnings = slices.Insert(res.Warnings, 0, res.Why)
-		res.HiddenReason = res.Reason
-	} else if res.Verdict == run.Inconclusive {
-		res.Warnings = append(res.Warnings, res.Why)
-	}
-	res.Verdict = run.Fail
-	res.ExitCode = run.Fail.ExitCode()
-	res.Reason = run.DataRace
-	res.Why = check.Why
-	res.WhyParts = run.WhyParts{}
-	res.FailedStep = ""
-}
 
 // findDataRaces returns a failed check with the first race of each node, if there is any.
 func findDataRaces(rec *record.Record) (check run.Check, found bool) {
@@ -67,13 +37,13 @@ func findDataRaces(rec *record.Record) (check run.Check, found bool) {
 	return check, nodes != nil
 }
 
-// warnOfMissingCoverage names the nodes that were built with -cover, but wrote no counters.
-func (j *judgement) warnOfMissingCoverage() {
-	nodes := gocover.ReadMissing(j.rec.Fsys)
+// coverageWarnings names the nodes that were built with -cover, but wrote no counters.
+func coverageWarnings(rec *record.Record) []string {
+	nodes := gocover.ReadMissing(rec.Fsys)
 	if len(nodes) == 0 {
-		return
+		return nil
 	}
-	j.res.Warnings = append(j.res.Warnings, strings.Join(nodes, ", ")+" wrote no coverage at the end of the run: "+
-		"a node must be up, handle SIGTERM (signal.NotifyContext) and return from main within 5 s. "+
-		"If you set GOCOVERDIR, it must be a writable directory in the node")
+	return []string{strings.Join(nodes, ", ") + " wrote no coverage at the end of the run: " +
+		"a node must be up, handle SIGTERM (signal.NotifyContext) and return from main within 5 s. " +
+		"If you set GOCOVERDIR, it must be a writable directory in the node"}
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/judgetest"
-	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 	"brownout/internal/run/gocover"
 )
@@ -59,17 +59,23 @@ func TestOnlyAReportOfTheRaceDetectorFailsTheRun(t *testing.T) {
 }
 
 func TestOnlyAViolationOutranksADataRace(t *testing.T) {
-	rec := &record.Record{Fsys: fstest.MapFS{"nodes/n1/stdout.log": {Data: []byte(raceReport)}}}
-	for _, before := range []run.Verdict{run.Violation, run.Fail, run.Inconclusive} {
-		res := run.Result{Verdict: before, Why: "earlier", FailedStep: "setup", WhyParts: run.WhyParts{Expectation: 1}}
-		(&judgement{rec: rec, res: &res}).failOnDataRace()
-		if (res.Reason == run.DataRace) == (before == run.Violation) || len(res.Warnings) != 1 {
-			t.Errorf("after %s: reason %q, warnings %q", before, res.Reason, res.Warnings)
-		}
+	race := func(j *judgement) { j.rec.Fsys = fstest.MapFS{"nodes/n1/stdout.log": {Data: []byte(raceReport)}} }
+	for _, tt := range []struct {
+		other          judgementEdit
+		reason, hidden run.Reason
+		warnings       int
+	}{
+		{addViolation, run.WriteLost, "", 1},
+		{withProgressVerdict(findings.Hang, ""), run.DataRace, run.Hang, 1},
+		{addInterrupt, run.DataRace, "", 0},
+	} {
+		j := newPassingJudgement(t, race, tt.other)
+		j.decideVerdict()
+		res := j.res
+		judgetest.AssertEqual(t, "verdict",
+			[]any{res.Reason, res.HiddenReason, len(res.Warnings)}, []any{tt.reason, tt.hidden, tt.warnings})
 
-		judgetest.AssertEqual(t, "keeps the step", res.FailedStep != "", before == run.Violation)
-		judgetest.AssertEqual(t, "keeps the parts", res.WhyParts.Expectation != 0, before == run.Violation)
-		check := res.Checks[0]
+		check := res.Checks[len(res.Checks)-1]
 		judgetest.AssertEqual(t, "check",
 			[]any{check.Name, check.Verdict, check.Reason, check.Brief, len(check.Output)},
 			[]any{"no data race", run.Fail, run.DataRace, "DATA RACE on n1", 1})

@@ -5,9 +5,7 @@ import (
 	"testing/fstest"
 
 	"brownout/internal/analysis/judge/internal/judgetest"
-	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -55,28 +53,5 @@ func TestInterruptedFsyncExplainsErrorsButNotLatency(t *testing.T) {
 		res := mustJudge(t, files)
 		judgetest.AssertEqual(t, expectation, res.Reason, want)
 		judgetest.AssertEqual(t, "disk", res.Target.Disk.String(), "with fsync filter")
-	}
-}
-
-func TestOnlyAnUnexplainedErrorCodeMayBeAnInterruptedFsync(t *testing.T) {
-	for _, tt := range []struct {
-		fault string
-		exit  run.ExitData
-		want  bool
-	}{
-		{"disk.delay", run.ExitData{ExitCode: 1}, true},
-		{"disk.delay", run.ExitData{ExitCode: 1, LogError: "panic: timeout"}, false},
-		{"disk.delay", run.ExitData{Signal: "SIGSEGV"}, false},
-		{"disk.delay", run.ExitData{ExitCode: 1, Expected: true}, false},
-		{"disk.error", run.ExitData{ExitCode: 1}, false},
-	} {
-		j := judgement{
-			rec: &record.Record{Events: []run.Event{{Type: run.NodeExited, Data: run.Pack(tt.exit)}}},
-			res: &run.Result{Reason: run.NodeEnded, Faults: []run.Fault{{Kind: tt.fault}}},
-		}
-		j.rec.Plan.Target.Kind = plan.ExecKind
-		if got := j.hasOnlySilentExits(); got != tt.want {
-			t.Errorf("%+v: %v", tt, got)
-		}
 	}
 }

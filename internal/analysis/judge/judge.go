@@ -1,9 +1,6 @@
 // Package judge computes a run's result from its files.
 //
-// [Judge] is a pure function of the files and does not need root. It combines the workload's checks, the expectations
-// and the measurements of host noise in a fixed order (see verdict.go): a violation takes precedence over a missed
-// expectation, which takes precedence over an inconclusive result. An expectation is inconclusive if something other
-// than the store could have changed its verdict; see excuses.go.
+// [Judge] is a pure function of the files and does not need root. The table in verdict.go has the order of the verdicts.
 //
 // # Steps
 //
@@ -14,10 +11,9 @@
 //
 // # Blame
 //
-// blame.go decides whether a store that did not start or recover has failed, or the host may be the cause. A failure
-// is also excused by a security policy (policy.go), a full disk (space.go), a lack of file descriptors (open_files.go),
-// or by errors of brownout's proxy (proxy_errors.go) or tracer (traced_crash.go). Nothing excuses a data race in a
-// node's log (instrumented.go). checklist.go forbids a pass if a planned check was not made.
+// A failure (failures.go) and a doubt (doubts.go) each have a time and a place. A doubt withholds the failures that it
+// can explain, but never a violation or a data race. An expectation is also inconclusive if a measured disturbance could
+// have changed its verdict (excuses.go). checklist.go forbids a pass if a planned check was not made.
 //
 // The package does not import the code that records runs.
 package judge
@@ -146,6 +142,7 @@ func buildResult(
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
 	}
 	res.Stopped = earlyStop(rec)
+	res.Restarts, _ = countRestarts(rec)
 	res.LeaderChanges = len(loadmetrics.LeaderChanges(rec))
 	res.ClientErrors = rec.History.Errors.MostCommon()
 	if slices.ContainsFunc(rec.Expectations, func(e record.Expectation) bool { return e.Kind == expect.Diagnosis }) {
@@ -153,12 +150,9 @@ func buildResult(
 	}
 	markUnchecked(rec, &res)
 	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: commandChecks(rec)}
-	res.Checks = append(res.Checks, j.commandChecks...)
 	j.assessTool()
 	res.Checklist = j.reviewChecklist()
 	j.decideVerdict()
-	j.failOnDataRace()
-	j.warnOfMissingCoverage()
 	res.FillProbeBriefs()
 	if stack, err := fs.ReadFile(rec.Fsys, run.CrashFile); err == nil {
 		res.MarkCrashed(string(stack))

@@ -77,7 +77,7 @@ func TestOOMKillAtTheNodesConfiguredMemoryLimitFailsTheRun(t *testing.T) {
 			want = findings.Finding{Reason: run.MemoryExceeded, Why: tt.why}
 		}
 		declared, outside := j.findOOMKills()
-		judgetest.AssertEqual(t, tt.name, []findings.Finding{declared, outside}, []findings.Finding{want, {}})
+		judgetest.AssertEqual(t, tt.name, []findings.Finding{declared.Finding, outside.Finding}, []findings.Finding{want, {}})
 	}
 }
 
@@ -97,7 +97,7 @@ func TestOOMKillBelowNodesLimitIsBlamedOnHost(t *testing.T) {
 		declared, outside := (&judgement{rec: &record.Record{Events: tt.events}, res: &run.Result{}}).findOOMKills()
 		why := "a process of n1 was OOM-killed " + tt.when + " because the host, or a cgroup around brownout, " +
 			"ran out of memory"
-		judgetest.AssertEqual(t, tt.name, []findings.Finding{declared, outside},
+		judgetest.AssertEqual(t, tt.name, []findings.Finding{declared.Finding, outside.Finding},
 			[]findings.Finding{{}, {Reason: run.NodeEnded, Why: why}})
 	}
 }
@@ -118,8 +118,9 @@ func TestCrashIsNotBlamedOnTheStoreIfTheKernelWasRefusedMemory(t *testing.T) {
 			T: 5 * s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Signal: "SIGSEGV"}),
 		}
 
-		judgetest.AssertEqual(t, tt.name, j.findNodeCrash().Why != "", tt.wantBlame)
-		judgetest.AssertEqual(t, tt.name+": never a pass", j.findRunProblem().Reason, run.NodeEnded)
+		got := j.doubtHostMemory().weigh(j.findNodeCrash())
+		judgetest.AssertEqual(t, tt.name, got.verdict == run.Fail, tt.wantBlame)
+		judgetest.AssertEqual(t, tt.name+": never a pass", got.Reason, run.NodeEnded)
 	}
 }
 

@@ -43,7 +43,7 @@ func TestExpectationsOnAMajorityJudgeTheLinksOfAllActivePartitions(t *testing.T)
 	} {
 		x := parsedExpectationOf(t, text)
 		x.Line = 7
-		e, _ := j.evaluate(x)
+		e := j.evaluate(x)
 		judgetest.AssertEqual(t, text+": line", e.Line, 7)
 		judgetest.AssertEqual(t, text, e.Verdict, want)
 		judgetest.AssertEqual(t, text+" cites writes", strings.Contains(e.Why, "acknowledged"),

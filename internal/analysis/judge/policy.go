@@ -1,53 +1,36 @@
 package judge
 
 import (
-	"slices"
-
 	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
-// markInconclusiveIfAccessDenied makes a run inconclusive if an access that the host's security policy denied may
-// explain why it did not pass. Otherwise the first denial is a warning.
-func (j *judgement) markInconclusiveIfAccessDenied() {
-	var denials []run.Event
+// doubtSecurityPolicy returns a doubt for each access that the host's security policy denied.
+func (j *judgement) doubtSecurityPolicy() (all doubts) {
+	_, loadStarted := j.rec.LastEvent(run.LoadStarted)
 	for _, e := range j.rec.Events {
-		if e.Type == run.PolicyDenied {
-			denials = append(denials, e)
+		if e.Type != run.PolicyDenied {
+			continue
 		}
-	}
-	if len(denials) == 0 {
-		return
-	}
-	res := j.res
-	i := slices.IndexFunc(denials, j.mayExplainVerdict)
-	if i < 0 {
-		res.Warnings = append(res.Warnings, findings.OneLine(denials[0].Text))
-		return
-	}
-	denial := findings.Finding{Reason: run.HostPolicy, Why: findings.OneLine(denials[i].Text)}
-	if res.Progress.Verdict == findings.Hang {
-		res.Progress.Verdict = findings.Unknown
-		res.Progress.Why = findings.JoinReasons(res.Progress.Why, "but "+denial.Why)
-	}
-	j.makeRunInconclusive(denial)
-}
 
-// mayExplainVerdict reports whether an access that the host's security policy denied affected the component that the
-// verdict blames, at a time when it could matter. Programs often tolerate a denied access, so a denial at a node's
-// start does not excuse a failure under load.
-func (j *judgement) mayExplainVerdict(denial run.Event) bool {
-	d, _ := run.Unpack[run.DenialData](denial) // the event was validated when it was read
-	switch j.res.Reason {
-	case run.ToolBroken, run.ClientBroken, run.CheckNotRun, run.SetupFailed, run.TestbedBroken:
-		return true
-	case run.CheckFailed:
-		return j.res.Verdict == run.Fail && denial.T >= j.rec.LoadEnd()
-	case run.NeverReady, run.NodeEnded, run.NotRecovered, run.Hang, run.RequestFailing:
-		load, started := j.rec.LastEvent(run.LoadStarted)
-		return d.Nodes && (!started || denial.T >= load.T)
-	case run.ExpectationMissed:
-		return d.Nodes && denial.T >= 0 && len(j.res.ClientErrors) > 0
+		d := doubt{
+			Finding:   findings.Finding{Reason: run.HostPolicy, Why: e.Text},
+			explains:  failedCommand | brokenTestbed,
+			span:      run.Span{Start: e.T, End: e.T + maxReactionTime},
+			isWarning: true,
+		}
+		if denial, _ := run.Unpack[run.DenialData](e); denial.Nodes { // the event was validated when it was read
+			d.explains = brokenNode
+		}
+
+		// Programs often tolerate a denial, so one at the start does not excuse a failure under load.
+		if !loadStarted {
+			d.span = record.AllTime
+		} else if e.T < 0 {
+			d.span.End = e.T
+		}
+		all = append(all, d)
 	}
-	return false
+	return all
 }

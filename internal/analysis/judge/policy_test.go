@@ -4,9 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"brownout/internal/analysis/judge/internal/findings"
-	"brownout/internal/analysis/judge/internal/judgetest"
-	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -65,51 +62,5 @@ func TestFailureIsInconclusiveIfHostSecurityPolicyMayHaveCausedIt(t *testing.T) 
 				t.Errorf("a check still fails: %+v", res.Checks)
 			}
 		})
-	}
-}
-
-func TestSecurityPolicyDenialMayExplainAHangButNotALostWrite(t *testing.T) {
-	failed := func(reason run.Reason) run.Result { return run.Result{Verdict: run.Fail, Reason: reason} }
-	missed := run.Result{Verdict: run.Fail, Reason: run.ExpectationMissed, ClientErrors: []run.ClientError{{Count: 1}}}
-	loadStart := []run.Event{{T: 0, Type: run.LoadStarted}}
-	// A node is denied an access at the time at. The load ends at 10 s.
-	for _, tt := range []struct {
-		name   string
-		res    run.Result
-		events []run.Event
-		at     int64
-		want   bool
-	}{
-		{"the setup fails", failed(run.SetupFailed), nil, -s, true},
-		{"a check fails as the load ends", failed(run.CheckFailed), loadStart, 10 * s, true},
-		{
-			"a check finds a violation",
-			run.Result{Verdict: run.Violation, Reason: run.CheckFailed},
-			loadStart,
-			11 * s, false,
-		},
-		{"the node never starts", failed(run.NeverReady), nil, -s, true},
-		{"a hang after a denial at the start of the load", failed(run.Hang), loadStart, 0, true},
-		{"errors after a denial at the start of the load", missed, loadStart, 0, true},
-		{"a lost write", run.Result{Verdict: run.Violation, Reason: run.WriteLost}, loadStart, s, false},
-	} {
-		rec := judgetest.RecordEndingAt(10 * s)
-		rec.Events = append(rec.Events, tt.events...)
-		denial := run.Event{T: tt.at, Type: run.PolicyDenied, Data: run.Pack(run.DenialData{Nodes: true})}
-		judgetest.AssertEqual(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
-	}
-}
-
-// The progress verdict "stalled" stays as it is.
-func TestHangIsInconclusiveIfHostSecurityPolicyDeniedAccess(t *testing.T) {
-	denial := run.Event{T: s, Type: run.PolicyDenied, Text: "denied", Data: run.Pack(run.DenialData{Nodes: true})}
-	for verdict, want := range map[string]run.Progress{
-		findings.Hang:    {Verdict: findings.Unknown, Why: "no writes; but denied"},
-		findings.Stalled: {Verdict: findings.Stalled, Why: "no writes"},
-	} {
-		res := &run.Result{Verdict: run.Fail, Reason: run.NodeEnded}
-		res.Progress = run.Progress{Verdict: verdict, Why: "no writes"}
-		(&judgement{rec: &record.Record{Events: []run.Event{denial}}, res: res}).markInconclusiveIfAccessDenied()
-		judgetest.AssertEqual(t, verdict, res.Progress, want)
 	}
 }

@@ -27,6 +27,7 @@ func TestFailureIsInconclusiveIfAnErrorOfTheProxyMayExplainIt(t *testing.T) {
 		{"errors at the same time", refusals, 6 * s, run.TestbedBroken},
 		{"errors long after the proxy's", refusals, -3 * s, run.ExpectationMissed},
 		{"errors long before the proxy's", refusals, 30 * s, run.ExpectationMissed},
+		{"errors in the baseline of a met limit", withExpectation("p99 in recovery < 9x baseline"), 2 * s, run.TestbedBroken},
 		{"a node stays down", withNodeNotReady("n1", "is not ready"), 6 * s, run.TestbedBroken},
 	} {
 		st := newHealthyRun()
@@ -62,38 +63,21 @@ func judgementWithProxyError(t *testing.T, at int64) *judgement {
 
 func TestProxyErrorDuringAFaultExcusesAStormButNoMissingTimeout(t *testing.T) {
 	for _, tt := range []struct {
-		kind          expect.Kind
-		errorAt       int64
-		verdict, want run.Verdict
+		kind    expect.Kind
+		errorAt int64
+		want    run.Reason
 	}{
-		{expect.NoRetryStorm, 25 * s, run.Fail, run.Inconclusive},
-		{expect.NoRetryStorm, s, run.Fail, run.Fail},
-		{expect.NoRetryStorm, 25 * s, run.Pass, run.Pass},
-		{expect.CallsTimeOut, 25 * s, run.Fail, run.Fail},
-	} {
-		e := run.Expectation{Verdict: tt.verdict}
-		planned := record.Expectation{Expression: expect.Expression{Kind: tt.kind}}
-		judgementWithProxyError(t, tt.errorAt).excuseReactionToProxyErrors(planned, &e)
-		judgetest.AssertEqual(t, fmt.Sprint(tt), e.Verdict, tt.want)
-	}
-}
-
-func TestProxyErrorExcusesOnlyAFailureAtItsTime(t *testing.T) {
-	for _, tt := range []struct {
-		reason        run.Reason
-		errorAt       int64
-		verdict, want run.Verdict
-	}{
-		{run.Hang, 25 * s, run.Fail, run.Inconclusive},
-		{run.Hang, s, run.Fail, run.Fail},
-		{run.CheckFailed, 39 * s, run.Fail, run.Inconclusive},
-		{run.CheckFailed, s, run.Fail, run.Fail},
-		{run.CheckFailed, 39 * s, run.Violation, run.Violation},
+		{expect.NoRetryStorm, 25 * s, run.TestbedBroken},
+		{expect.NoRetryStorm, s, ""},
+		{expect.MajorityStalls, 25 * s, run.TestbedBroken},
+		{expect.LimitsReached, 25 * s, run.TestbedBroken},
+		{expect.CallsTimeOut, 25 * s, ""},
 	} {
 		j := judgementWithProxyError(t, tt.errorAt)
-		j.res.Verdict, j.res.Reason = tt.verdict, tt.reason
-		j.res.Progress = run.Progress{Start: 20 * s, End: 30 * s}
-		j.markInconclusiveIfProxyFailed()
-		judgetest.AssertEqual(t, fmt.Sprint(tt), j.res.Verdict, tt.want)
+		j.doubts = j.doubtProxies()
+		planned := record.Expectation{Expression: expect.Expression{Kind: tt.kind}}
+
+		ifMissed, ifMet := j.doubtsAboutExpectation(planned)
+		judgetest.AssertEqual(t, fmt.Sprint(tt), []run.Reason{ifMissed.Reason, ifMet.Reason}, []run.Reason{tt.want, ""})
 	}
 }

@@ -477,7 +477,7 @@ func TestRecoversIsNotMetWhileOneHTTPRequestKeepsFailing(t *testing.T) {
 		j.rec.Plan.Load.HTTP = &plan.HTTPLoad{}
 		j.res.Progress.Verdict = tt.progress
 		j.res.Recovery = &run.Recovery{Class: tt.class}
-		e, _ := j.evaluate(parsedExpectationOf(t, tt.text))
+		e := j.evaluate(parsedExpectationOf(t, tt.text))
 		judgetest.AssertEqual(t, tt.text+", "+tt.progress, e.Verdict, tt.want)
 	}
 }

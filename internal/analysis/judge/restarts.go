@@ -22,22 +22,28 @@ func isPolicyRestart(e run.Event) bool {
 	return err == nil && d.Restarted
 }
 
-// countRestarts adds the number of restarts by a restart policy to the result, with a warning for each node.
-func countRestarts(rec *record.Record, res *run.Result) {
-	counts := map[string]int{}
+// countRestarts returns the number of restarts by a restart policy, in total and for each node.
+func countRestarts(rec *record.Record) (total int, byNode map[string]int) {
+	byNode = map[string]int{}
 	for _, e := range rec.Events {
 		if isPolicyRestart(e) {
-			counts[e.Node]++
-			res.Restarts++
+			byNode[e.Node]++
+			total++
 		}
 	}
+	return total, byNode
+}
+
+func restartWarnings(rec *record.Record) (warnings []string) {
+	_, counts := countRestarts(rec)
 	for _, node := range slices.Sorted(maps.Keys(counts)) {
 		times := "once"
 		if counts[node] > 1 {
 			times = fmt.Sprintf("%d times", counts[node])
 		}
-		res.Warnings = append(res.Warnings, node+" exited "+times+", and its restart policy started it again")
+		warnings = append(warnings, node+" exited "+times+", and its restart policy started it again")
 	}
+	return warnings
 }
 
 // restartedAfterOOMKill reports whether the exit that followed an OOM kill was expected, and a restart policy restarted

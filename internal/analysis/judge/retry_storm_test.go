@@ -191,7 +191,7 @@ func TestRetryStormIsJudgedByCallsPerRequest(t *testing.T) {
 		for _, apply := range tt.edits {
 			apply(r)
 		}
-		if e, _ := r.judgement(t).evaluate(parsedExpectationOf(t, "no retry storm")); e.Verdict != tt.want {
+		if e := r.judgement(t).evaluate(parsedExpectationOf(t, "no retry storm")); e.Verdict != tt.want {
 			t.Errorf("%s: %s: %s; want %s", tt.name, e.Verdict, e.Why, tt.want)
 		}
 	}
@@ -200,7 +200,7 @@ func TestRetryStormIsJudgedByCallsPerRequest(t *testing.T) {
 func TestRetryVerdictDescribesTheFaultWithTheMostRetries(t *testing.T) {
 	r := newRetryRun(50, 60)
 	r.faults = append(r.faults, errorFaultFor2s("f2", 6*s, 6100, 7000))
-	e, _ := r.judgement(t).evaluate(parsedExpectationOf(t, "no retry storm"))
+	e := r.judgement(t).evaluate(parsedExpectationOf(t, "no retry storm"))
 	judgetest.AssertEqual(t, "why", e.Why, "during f2 http.error, the calls went from 50/s to 3500/s")
 	judgetest.AssertEqual(t, "calls per request without requests", e.Observed, nil)
 }

@@ -69,17 +69,20 @@ func timeUntilLastNodeStart(rec *record.Record, stall run.Progress) (elapsed int
 	return elapsed
 }
 
-// longStallVerdict returns the verdict on a stall that exceeds the limit of a search. With a load tool the verdict is
-// inconclusive, because the tool itself may be stuck.
-func (j *judgement) longStallVerdict() (run.Verdict, findings.Finding) {
+// weighLongStall weighs a stall that exceeds the limit of a search. With a load tool it is inconclusive, because the tool
+// itself may be stuck.
+func (j *judgement) weighLongStall() candidate {
 	p := j.res.Progress
 	if !stalledTooLong(j.rec, p) {
-		return run.Pass, findings.Finding{}
+		return candidate{}
 	}
+
 	why := fmt.Sprintf("%s, longer than any plan and its recovery timeout of %s", p.Why,
 		quantity.Duration(j.rec.Plan.Search.Recover))
-	if !j.rec.Plan.Load.Source().Adjustable {
-		return run.Inconclusive, findings.Finding{Reason: run.TooLittleData, Why: why}
+	stall := findings.Finding{Reason: run.NotRecovered, Why: why}
+	c := j.doubts.weigh(failure{stall, failedRequests, during(p.Start, p.End), nil})
+	if c.verdict == run.Fail && !j.rec.Plan.Load.Source().Adjustable {
+		return candidate{run.Inconclusive, findings.Finding{Reason: run.TooLittleData, Why: why}}
 	}
-	return run.Fail, findings.Finding{Reason: run.NotRecovered, Why: why}
+	return c
 }

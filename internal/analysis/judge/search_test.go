@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 	"time"
@@ -286,8 +287,8 @@ func TestLongStallFailsABugSearch(t *testing.T) {
 		j.rec.Plan.Load = tt.load
 		j.rec.Plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
 		j.res.Progress = run.Progress{Verdict: tt.progress, End: 11 * s, Why: "gap"}
-		verdict, got := j.longStallVerdict()
-		judgetest.AssertEqual(t, tt.name, verdict, tt.verdict)
-		judgetest.AssertEqual(t, tt.name, got, tt.want)
+		got := j.weighLongStall()
+		judgetest.AssertEqual(t, tt.name, cmp.Or(got.verdict, run.Pass), tt.verdict)
+		judgetest.AssertEqual(t, tt.name, got.Finding, tt.want)
 	}
 }

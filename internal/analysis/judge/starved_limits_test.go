@@ -48,7 +48,7 @@ func TestCPUStarvationExplainsAMissedExpectationOnlyIfItWouldOtherwiseBeMet(t *t
 			judgetest.CPUIntervalWithUse(tt.starved.Start, tt.starved.End, judgetest.SaturatedByTestbed))
 		j := newSmallJudgement(rec)
 		p := parsedExpectationOf(t, tt.expect)
-		if e, _ := j.evaluate(p); e.Verdict != run.Fail {
+		if e := j.evaluate(p); e.Verdict != run.Fail {
 			t.Errorf("%s: %s as measured (%s), want a failure", tt.name, e.Verdict, e.Why)
 		}
 		got := j.findInterference(p, run.Fail).Why != ""

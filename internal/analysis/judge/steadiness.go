@@ -66,7 +66,7 @@ func (j *judgement) sameVerdictForBaselineThirds(p record.Expectation, v run.Ver
 		if p.Metric.Name == metric.TimeToRecover {
 			part.Faults = faultResults(j.rec, part.Phases)
 		}
-		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
+		if e := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
 			return false
 		}
 	}

@@ -95,14 +95,6 @@ func heldTestsPackets(f run.Fault) bool {
 	return f.Measured[run.LinksUsedKey] == true && !slices.ContainsFunc(f.Site().Links, isBetweenNodes)
 }
 
-// findUnverifiedFault is like unverifiedFaultFinding, but a test may send its requests only after a fault.
-func (j *judgement) findUnverifiedFault(f run.Fault) findings.Finding {
-	if j.rec.Plan.Load.IsSteered() {
-		f.Overlap = max(f.Overlap, 1)
-	}
-	return unverifiedFaultFinding(&f)
-}
-
 // withholdUnfoundedNoSlowdown replaces the diagnosis "no slowdown" unless the test's latencies confirm it. The diagnosis
 // needs seconds of steady requests, and a test may send only a few.
 func withholdUnfoundedNoSlowdown(rec *record.Record, res *run.Result) {

@@ -52,18 +52,19 @@ func (j *judgement) findPauseOfTest(p record.Expectation, v run.Verdict) finding
 	return findings.Finding{}
 }
 
-// withholdRecoveryOfIdleTest makes a bad recovery unknown, unless a request or a node confirms it.
-func (j *judgement) withholdRecoveryOfIdleTest() {
+// doubtIdleTest returns a doubt about a bad recovery, unless a request or a node confirms it.
+func (j *judgement) doubtIdleTest() doubts {
 	r := j.res.Recovery
-	if !j.rec.Plan.Load.IsSteered() || r == nil || r.Class == run.Recovered {
-		return
+	if !j.rec.Plan.Load.IsSteered() || r == nil || j.rec.FailedNodes != nil {
+		return nil
 	}
 
 	secondHalf := run.Span{Start: (r.Start + r.End) / 2, End: r.End}
-	if j.rec.FailedNodes == nil && !j.hasTroubledRequest(secondHalf) {
-		const why = "the test sent too few requests after its last fault"
-		j.res.Recovery = &run.Recovery{Class: run.RecoveryUnknown, Why: why, Start: r.Start, End: r.End}
+	if j.hasTroubledRequest(secondHalf) {
+		return nil
 	}
+	cause := findings.Finding{Reason: run.TooLittleData, Why: "the test sent too few requests after its last fault"}
+	return doubts{{Finding: cause, explains: hang, span: secondHalf}}
 }
 
 // hasTroubledRequest reports whether a request in s failed, or took over twice as long as the baseline's p99.

@@ -64,11 +64,10 @@ func judgeCheckCommand(r record.CheckCommandRun, name string) run.Check {
 	return c
 }
 
-// firstCommandWithVerdict returns the finding of the first check command with the verdict v. It returns the zero
-// finding if runProblem is set.
-func (j *judgement) firstCommandWithVerdict(v run.Verdict, runProblem findings.Finding) findings.Finding {
+// firstCommandWithVerdict returns the finding of the first check command with the verdict v.
+func (j *judgement) firstCommandWithVerdict(v run.Verdict) findings.Finding {
 	i := slices.IndexFunc(j.commandChecks, func(c run.Check) bool { return c.Verdict == v })
-	if i < 0 || runProblem.Why != "" {
+	if i < 0 {
 		return findings.Finding{}
 	}
 	return findings.Finding{Reason: j.commandChecks[i].Reason, Why: j.commandChecks[i].Why}

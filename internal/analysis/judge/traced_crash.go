@@ -6,7 +6,6 @@ import (
 	"io/fs"
 
 	"brownout/internal/analysis/judge/internal/findings"
-	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -27,75 +26,24 @@ func addNodeOfTracedCrash(rec *record.Record, fsys fs.FS) {
 	rec.FailedNodes = append(rec.FailedNodes, node)
 }
 
-// findWorkerCrash returns a finding if a node's child process crashed under a delay, with no evidence against the tracer.
-func findWorkerCrash(rec *record.Record) findings.Finding {
-	e := rec.Testbed.WorkerCrash
-	if e == nil || rec.Testbed.TracedCrash != nil {
-		return findings.Finding{}
-	}
-	why := fmt.Sprintf("%s before %s; its log is in %s/%s/", e.Text, quantity.TimeOffset(e.T), run.NodesDir, e.Node)
-	return findings.Finding{Reason: run.NodeEnded, Why: why}
-}
-
-// findTracedCrash returns a finding for the first crash that the tracer may have caused.
-func findTracedCrash(rec *record.Record) findings.Finding {
-	e := rec.Testbed.TracedCrash
+// doubtTracer returns a doubt for the first crash that the tracer may have caused. The crash of another process is still
+// the store's.
+func (j *judgement) doubtTracer() doubts {
+	e := j.rec.Testbed.TracedCrash
 	if e == nil {
-		return findings.Finding{}
+		return nil
 	}
 
 	what := describeUnexpectedExit(*e)
 	if e.Type != run.NodeExited {
 		what = fmt.Sprintf("%s before %s", e.Text, quantity.TimeOffset(e.T))
 	}
-	return findings.Finding{
-		Reason: run.NodeEnded,
-		Why:    run.WithCaveat(what, "brownout had traced that process, and may have caused this"),
-	}
-}
-
-// withholdHangAfterTracedCrash makes the progress unknown, unless the store already hung before the crash.
-func (j *judgement) withholdHangAfterTracedCrash() {
-	crash, p := j.rec.Testbed.TracedCrash, &j.res.Progress
-	if crash == nil || p.Verdict != findings.Hang {
-		return
-	}
-
-	limit := progress.HangThreshold
-	if j.rec.Plan.Search != nil {
-		limit = max(limit, j.rec.Plan.Search.Recover)
-	}
-	if p.Start+int64(limit) < crash.T {
-		return
-	}
-	p.Verdict = findings.Unknown
-	p.Reason = run.NodeEnded
-	p.Why = run.WithCaveat(p.Why, "brownout's tracer may have crashed "+crash.Node)
-}
-
-// withholdRecoveryAfterTracedCrash makes any class of recovery unknown that would accuse the store.
-func (j *judgement) withholdRecoveryAfterTracedCrash() {
-	crash, r := j.rec.Testbed.TracedCrash, j.res.Recovery
-	if crash == nil || r == nil || r.Class == run.Recovered {
-		return
-	}
-	why := "brownout's tracer may have crashed " + crash.Node
-	j.res.Recovery = &run.Recovery{Class: run.RecoveryUnknown, Why: why, Start: r.Start, End: r.End}
-}
-
-// excuseReactionToTracedCrash covers the expectations that no other excuse applies to, such as those on a majority.
-func (j *judgement) excuseReactionToTracedCrash(e *run.Expectation) {
-	isViolated := j.firstViolation().Why != ""
-	if e.Verdict == run.Fail && j.rec.Testbed.TracedCrash != nil && !isViolated {
-		markInconclusive(e, findTracedCrash(j.rec))
-	}
-}
-
-// tracedCrashWarnings reports the crash if the verdict has another reason.
-func (j *judgement) tracedCrashWarnings(verdict run.Verdict, found findings.Finding) []string {
-	isReason := verdict == run.Inconclusive && found.Reason == run.NodeEnded
-	if j.rec.Testbed.TracedCrash == nil || isReason {
-		return nil
-	}
-	return []string{findings.OneLine(findTracedCrash(j.rec).Why)}
+	why := run.WithCaveat(what, "brownout had traced that process, and may have caused this")
+	return doubts{{
+		Finding:     findings.Finding{Reason: run.NodeEnded, Why: why},
+		explains:    hang | noRecovery | incompleteRun,
+		span:        since(e.T),
+		forbidsPass: true,
+		isWarning:   true,
+	}}
 }

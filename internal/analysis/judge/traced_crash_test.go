@@ -24,7 +24,7 @@ func TestTracedCrashIsNotTheStoresFailure(t *testing.T) {
 		workerCrash = withRecordedEvent(run.Event{T: s, Type: run.Note, Kind: run.TracedCrashNote, Node: "n1"})
 		missed      = withParsedExpectation(t, "p50 in recovery < 5ms")
 		noRecovery  = withRecordedEvent(run.Event{
-			Type: run.StoreFailed, Data: run.Pack(run.FailureData{Stage: run.StageReady}),
+			Type: run.StoreFailed, Data: run.Pack(run.FailureData{Span: run.Span{End: 9 * s}, Stage: run.StageReady}),
 		})
 		hang   = withProgressVerdict(findings.Hang, "")
 		search = func(j *judgement) { j.rec.Plan.Search = &plan.Search{Recover: progress.HangThreshold + 1} }
@@ -47,7 +47,7 @@ func TestTracedCrashIsNotTheStoresFailure(t *testing.T) {
 		{"a violation", edits{crash, addViolation}, run.Violation, run.WriteLost},
 	} {
 		j := newPassingJudgement(t, tt.edits...)
-		j.res.Recovery = &run.Recovery{Class: run.Unavailable}
+		j.res.Recovery = &run.Recovery{Class: run.Unavailable, End: 8 * s}
 		j.decideVerdict()
 		judgetest.AssertEqual(t, tt.name+": recovery", j.res.Recovery.Class, run.RecoveryUnknown)
 
@@ -80,23 +80,5 @@ func TestResultNamesTheNodeOfATracedCrashOnce(t *testing.T) {
 		if len(res.FailedNodes) != 1 || !res.FailedNodes[0].Traced || !strings.Contains(res.Why, want) {
 			t.Errorf("got %q and the nodes %+v, want %q and one traced node", res.Why, res.FailedNodes, want)
 		}
-	}
-}
-
-func TestTracedCrashExcusesOnlyAFailedExpectationWithoutAViolation(t *testing.T) {
-	crash := withRecordedEvent(tracedExitAt(s))
-	for _, tt := range []struct {
-		name      string
-		edits     []judgementEdit
-		was, want run.Verdict
-	}{
-		{"failed", []judgementEdit{crash}, run.Fail, run.Inconclusive},
-		{"met", []judgementEdit{crash}, run.Pass, run.Pass},
-		{"no crash", nil, run.Fail, run.Fail},
-		{"a violation", []judgementEdit{crash, addViolation}, run.Fail, run.Fail},
-	} {
-		e := run.Expectation{Verdict: tt.was}
-		newPassingJudgement(t, tt.edits...).excuseReactionToTracedCrash(&e)
-		judgetest.AssertEqual(t, tt.name, e.Verdict, tt.want)
 	}
 }

@@ -78,13 +78,13 @@ func (j *judgement) explainBoundByUnsentOps(p record.Expectation, e *run.Expecta
 // failIfUnanswered makes an inconclusive expectation fail if the clients were all waiting for a store that did not
 // reply. The requests that they did send show how the others would have ended.
 func (j *judgement) failIfUnanswered(p record.Expectation, e *run.Expectation) {
-	measured, _ := j.evaluate(p)
+	measured := j.evaluate(p)
 	if measured.Verdict == run.Fail || !isHarderIfSlow(p.Expression) || p.Metric.Name == metric.Throughput {
 		return
 	}
 
 	onTime := j.with(func(rec *record.Record) { rec.UnsentMode = record.UnsentAsSentOnTime })
-	missed, _ := onTime.evaluate(p)
+	missed := onTime.evaluate(p)
 	if missed.Verdict == run.Fail && !j.rec.History.AnyDroppedByTool && onTime.findInterference(p, run.Fail).Why == "" {
 		*e = missed
 		e.Why += "; this counts the requests that waited for a client while the store did not reply"

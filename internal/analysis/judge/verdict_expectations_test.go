@@ -75,7 +75,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		},
 	} {
 		j := newPassingJudgement(t, tt.edit, withParsedExpectation(t, tt.expect))
-		j.evaluateExpectations(findings.Finding{})
+		j.decideVerdict()
 		e := j.res.Expectations[0]
 		if e.Verdict != tt.verdict || e.Reason != tt.reason || !strings.Contains(e.Why, tt.mentions) ||
 			strings.Contains(e.Why, unsteady) != (tt.mentions != "") {
@@ -87,13 +87,13 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 
 func TestLatencyExpectationMakesTheVerdictDependOnAccurateTestbedTiming(t *testing.T) {
 	j := newPassingJudgement(t, withParsedExpectation(t, "p50 in recovery < 1s"), withParsedExpectation(t, "linearizable"))
-	j.evaluateExpectations(findings.Finding{})
-	judgetest.AssertEqual(t, "needs timing", j.needsTiming, true)
+	j.decideVerdict()
+	judgetest.AssertEqual(t, "needs timing", j.needsTiming(), true)
 }
 
 func TestRunWithoutExpectationsHasAnEmptyListOfThem(t *testing.T) {
 	j := newPassingJudgement(t)
-	j.evaluateExpectations(findings.Finding{})
+	j.decideVerdict()
 	if j.res.Expectations == nil {
 		t.Error("the list is nil, which the result file would show as null")
 	}

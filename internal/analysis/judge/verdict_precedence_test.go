@@ -249,17 +249,17 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 			"a crash under the host's limit of open files",
 			[]judgementEdit{addNodeCrash, func(j *judgement) {
 				j.rec.Manifest.Host.FileLimit = 64
-				j.res.ClientErrors = []run.ClientError{{Text: "too many open files"}}
+				j.rec.History.Errors.Add(new(judgetest.FailedOpAt(history.Put, s, "too many open files")))
 			}},
 			run.Inconclusive, run.FileLimit,
-			"a process ran out of open files under the host's limit of 64, which may explain this: " + nodeCrashMessage,
+			nodeCrashMessage + "; but a process ran out of open files under the host's limit of 64",
 		},
 		{"a crash on a full host disk", []judgementEdit{
 			addNodeCrash, withRecordedEvent(run.Event{Type: run.DiskSpaceLow, Text: "full"}),
-		}, run.Inconclusive, run.DiskFull, "full, which may explain this: " + nodeCrashMessage},
+		}, run.Inconclusive, run.DiskFull, nodeCrashMessage + "; but full"},
 		{"a tool that the host's policy blocked", []judgementEdit{
 			brokenTool, withRecordedEvent(run.Event{Type: run.PolicyDenied, Text: "denied"}),
-		}, run.Inconclusive, run.HostPolicy, "denied, which may explain this: broken"},
+		}, run.Inconclusive, run.HostPolicy, "broken; but denied"},
 		{"a crash with ignored compose keys", []judgementEdit{addNodeCrash, func(j *judgement) {
 			container := &plan.Container{Service: "db", Ignored: []string{"sysctls"}}
 			j.rec.Plan.Target.Groups = []plan.Group{{Program: &plan.Program{Container: container}}}
@@ -455,7 +455,9 @@ func TestAbnormalRunReportsItsRootCause(t *testing.T) {
 			},
 		},
 	} {
-		judgetest.AssertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).findRunProblem(), tt.want)
+		j := newPassingJudgement(t, tt.edits...)
+		j.doubts = j.collectDoubts()
+		judgetest.AssertEqual(t, tt.name, j.findDoubtAboutRun(), tt.want)
 	}
 }
 
@@ -472,23 +474,23 @@ func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
 		T: 2 * s, Type: run.NodeOOM, Node: "n1",
 		Data: run.Pack(run.OOMData{Limit: 1 << 20}),
 	})
-	crash := findings.Finding{Reason: run.NodeEnded, Why: nodeCrashMessage}
 	for _, tt := range []struct {
-		name string
-		edit judgementEdit // n1 crashes at 2 s
-		want findings.Finding
+		name    string
+		edit    judgementEdit // n1 crashes at 2 s
+		verdict run.Verdict
+		reason  run.Reason
 	}{
-		{"an ordinary fault on the node", withHealedFault("net.delay", run.EffectVerified, nil), crash},
-		{"a reverted fault that began at the crash", reverted("n1", 2*s), findings.Finding{}},
-		{"a reverted fault on another node", reverted("n2", s), crash},
-		{"a reverted fault that began later", reverted("n1", 2*s+1), crash},
-		{"the host ran out of memory", addHostOOMKill, findings.Finding{}},
-		{"the node exceeded its memory limit", overLimit, findings.Finding{
-			Reason: run.MemoryExceeded,
-			Why:    "n1 exceeded its memory limit of 1 MiB (target.resources.memory) at 2s and was OOM-killed",
-		}},
+		{"an ordinary fault on the node", withHealedFault("net.delay", run.EffectVerified, nil), run.Fail, run.NodeEnded},
+		{"a reverted fault that began at the crash", reverted("n1", 2*s), run.Inconclusive, run.NodeEnded},
+		{"a reverted fault on another node", reverted("n2", s), run.Fail, run.NodeEnded},
+		{"a reverted fault that began later", reverted("n1", 2*s+1), run.Fail, run.NodeEnded},
+		{"the host ran out of memory", addHostOOMKill, run.Inconclusive, run.NodeEnded},
+		{"the node exceeded its memory limit", overLimit, run.Fail, run.MemoryExceeded},
 	} {
-		judgetest.AssertEqual(t, tt.name, newPassingJudgement(t, addNodeCrash, tt.edit).findNodeCrash(), tt.want)
+		j := newPassingJudgement(t, addNodeCrash, tt.edit)
+		j.decideVerdict()
+		judgetest.AssertEqual(t, tt.name,
+			[]any{j.res.Verdict, j.res.Reason, j.res.HiddenReason}, []any{tt.verdict, tt.reason, run.Reason("")})
 	}
 }
 

@@ -89,6 +89,7 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 			"with `run --statements`, also its SQL statements"},
 		{run.RequestsFile, "for each node and each 250 ms, where its requests spent their time, and the calls " +
 			"that it made"},
+		{run.LogMarksFile, "the sizes of the nodes' logs over time, which date the lines that have no timestamp"},
 		{run.FileOpsFile, "the kinds of file operation that the nodes performed, if brownout watched them, as it " +
 			"does for `crashtest` or for a fault that waits for one"},
 		{run.WhatIfFile, "the ranking of a `whatif` experiment"},

@@ -124,14 +124,6 @@ func (l Log) ShowsTracerDamage(started Position) bool {
 // MentionsEINTR reports whether a program's output names an interrupted system call.
 func MentionsEINTR(output string) bool { return eintrPattern().MatchString(output) }
 
-// LastLines returns the last few lines of each of the node's log files.
-func (l Log) LastLines() (lines []string) {
-	for _, file := range logFileNames {
-		lines = append(lines, l.describe("", "", logLine{file: file}).LogTail...)
-	}
-	return lines
-}
-
 // readLinesSince returns the lines after a position, or the last of them if there are too many.
 func (l Log) readLinesSince(from Position) []logLine {
 	end := l.End()

@@ -195,7 +195,7 @@ func RuntimeSamplesOf(node, name string, values ...float64) (samples []run.Sampl
 func NewSmallRecord(t *testing.T, ops ...history.Op) *record.Record {
 	rec := &record.Record{
 		MeasuredOps: history.NewTable(ops), BackgroundOps: &history.Table{},
-		Dropped: &history.Table{},
+		Dropped: &history.Table{}, Fsys: fstest.MapFS{},
 	}
 	rec.Plan.Load.Timeout = time.Second
 	rec.Plan.Phases = []plan.Phase{{Name: "recovery", Start: 4 * time.Second, End: 8 * time.Second}}

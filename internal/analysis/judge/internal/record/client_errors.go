@@ -3,9 +3,11 @@ package record
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/history"
@@ -25,10 +27,20 @@ const maxErrorTexts = 10_000
 type ErrorTally struct {
 	// byText is keyed by an operation's outcome followed by its error text without numbers.
 	byText map[string]*run.ClientError
+	// bursts holds when each error occurred on each node.
+	bursts map[errorSite][]run.Span
 	// keyBuf is a reusable buffer for building the keys of byText.
 	keyBuf []byte
 	warmup run.Span
 }
+
+type errorSite struct {
+	err  *run.ClientError
+	node string
+}
+
+// maxGapInBurst is the longest time between two errors of one burst.
+const maxGapInBurst = int64(time.Second)
 
 func (t *ErrorTally) Add(o *history.Op) {
 	if o.Error == "" || o.Served() {
@@ -42,6 +54,7 @@ func (t *ErrorTally) Add(o *history.Op) {
 		}
 		if t.byText == nil {
 			t.byText = map[string]*run.ClientError{}
+			t.bursts = map[errorSite][]run.Span{}
 		}
 		e = &run.ClientError{Outcome: string(o.Outcome), Text: strings.Clone(o.Error)}
 		t.byText[string(t.keyBuf)] = e
@@ -51,6 +64,34 @@ func (t *ErrorTally) Add(o *history.Op) {
 	if t.warmup.Contains(o.Due) {
 		e.InWarmup++
 	}
+
+	site := errorSite{e, o.Node}
+	bursts := t.bursts[site]
+	if last := len(bursts) - 1; last >= 0 && o.Call-bursts[last].End <= maxGapInBurst {
+		bursts[last] = run.Span{Start: min(bursts[last].Start, o.Call), End: max(bursts[last].End, o.Return)}
+		return
+	}
+	site.node = strings.Clone(o.Node)
+	t.bursts[site] = append(bursts, run.Span{Start: o.Call, End: o.Return})
+}
+
+// TimesOf yields the node and the time of each burst of matching errors, in no order.
+func (t *ErrorTally) TimesOf(matches func(text string) bool) iter.Seq2[string, run.Span] {
+	return func(yield func(string, run.Span) bool) {
+		for site, bursts := range t.bursts {
+			if matches(site.err.Text) && slices.ContainsFunc(bursts, func(b run.Span) bool { return !yield(site.node, b) }) {
+				return
+			}
+		}
+	}
+}
+
+// Bursts returns the periods in which requests kept failing, with any error. Each has a margin.
+func (t *ErrorTally) Bursts() (all []run.Span) {
+	for _, burst := range t.TimesOf(func(string) bool { return true }) {
+		all = append(all, burst.Widen(maxGapInBurst/2))
+	}
+	return MergeSpans(all)
 }
 
 // appendWithoutNumbers appends text to b, replacing each integer or decimal number with "#".

@@ -66,6 +66,24 @@ const (
 	CategoryRelativeMetric                            // a latency or a count, compared with the baseline
 )
 
+// Category returns what the expectation measures.
+func (p Expectation) Category() ExpectationCategory {
+	withoutTimings := []expect.Kind{
+		expect.Linearizable, expect.Durable, expect.NamedCheck, expect.CallsTimeOut, expect.NoRetryStorm,
+		expect.LimitsReached,
+	}
+
+	switch {
+	case p.Err != nil:
+		return CategoryMetric
+	case slices.Contains(withoutTimings, p.Kind), p.IsAboutMajority(): // a partition's outcome allows for the host
+		return CategoryHistory
+	case p.Reference() == "baseline" || p.Metric.Name == metric.TimeToRecover:
+		return CategoryRelativeMetric
+	}
+	return CategoryMetric
+}
+
 func ParseExpectations(pl *plan.Plan) []Expectation {
 	out := make([]Expectation, len(pl.Expect))
 	for i, p := range pl.Expect {

@@ -1,0 +1,117 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// This file has the doubts about a run that did not go as planned.
+
+// doubtUser returns a doubt if the user interrupted the run, or changed it from the live view.
+func (j *judgement) doubtUser() doubts {
+	d := doubt{explains: noRecovery | incompleteRun, span: record.AllTime, forbidsPass: true}
+	d.Reason = run.ChangedByHand
+
+	if e, ok := j.rec.LastEvent(run.Interrupted); ok {
+		d.Reason = run.WasInterrupted
+		d.Why = strings.TrimSuffix("interrupted: "+e.Text, ": ")
+	} else if e, ok := j.rec.LastEvent(run.FaultRemoved); ok {
+		d.Why = fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.TimeOffset(e.T))
+	} else if e, ok := j.rec.LastEvent(run.PhaseHeld); ok {
+		d.Why = fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.TimeOffset(e.T))
+	}
+	return doubts{d}
+}
+
+// doubtTestbed returns a doubt if a part of the testbed failed, or a node's exit cut the run short.
+func (j *judgement) doubtTestbed() doubts {
+	d := doubt{Finding: j.findRunProblem(), explains: incompleteRun, span: record.AllTime, forbidsPass: true}
+	if d.Reason == run.TestbedBroken || d.Reason == run.NodeEnded {
+		d.explains |= noRecovery
+	}
+	return doubts{d}
+}
+
+// findRunProblem returns the root cause of a run that ended early, or whose testbed failed.
+func (j *judgement) findRunProblem() findings.Finding {
+	if e, ok := j.rec.LastEvent(run.ToolFailed); ok && j.rec.Testbed.FirstFailure == nil {
+		return findings.Finding{Reason: run.ToolBroken, Why: e.Text + findings.OutputTail(e.Tail)}
+	}
+	if e, ok := j.rec.LastEvent(run.StepFailed); ok && e.Kind == string(run.LoginRefused) {
+		return findings.Finding{Reason: run.LoginRefused, Why: e.Text}
+	} else if ok {
+		return findings.Finding{Reason: run.SetupFailed, Why: e.Text + findings.OutputTail(e.Tail)}
+	}
+	if crash, invalidatesRun := progress.FindClientCrash(j.rec); invalidatesRun &&
+		(j.rec.Testbed.FirstFailure == nil || j.rec.Testbed.FirstFailure.Type != run.NodeExited) {
+		return crash
+	}
+	if e := j.rec.Testbed.FirstFailure; e != nil && e.Type == run.TestbedFailed {
+		return findings.Finding{Reason: run.TestbedBroken, Why: "the testbed failed: " + run.FirstLine(e.Text)}
+	} else if e != nil {
+		return findings.Finding{Reason: run.NodeEnded, Why: describeUnexpectedExit(*e)}
+	}
+	if e, ok := j.rec.LastEvent(run.RunEnded); !ok {
+		return findings.Finding{Reason: run.EndedEarly, Why: "the run did not finish: its event log has no end"}
+	} else if e.Text != "" {
+		return findings.Finding{Reason: run.EndedEarly, Why: "the run ended early: " + run.FirstLine(e.Text)}
+	}
+	// Packets that the link emulator lost have the same effect as an unplanned fault.
+	if lost := j.res.Wire.Lost; lost > 0 {
+		return findings.Finding{
+			Reason: run.TestbedLate,
+			Why:    fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", lost),
+		}
+	}
+	return findings.Finding{}
+}
+
+// doubtLoad returns the doubts about the requests and their timings.
+func (j *judgement) doubtLoad() doubts {
+	clientCrash, _ := progress.FindClientCrash(j.rec)
+	badTiming := findTimingProblem(j.rec, j.res)
+	gap := j.findUnjudgedWriteGap()
+	if isStoresOwnBacklog := gap.Reason == run.TooLittleData; isStoresOwnBacklog {
+		gap = findings.Finding{}
+	}
+
+	return doubts{
+		{Finding: j.toolProblem, explains: failedRequests | missedLimit, span: record.AllTime, forbidsPass: true},
+		{Finding: clientCrash, explains: missedLimit, span: record.AllTime, isWarning: true},
+		{Finding: badTiming, explains: missedLimit, span: record.AllTime, forbidsPass: j.needsTiming()},
+		{Finding: gap, explains: missedLimit, span: record.AllTime},
+	}
+}
+
+// doubtTampering returns a doubt for each fault that another program removed. That may also have harmed its nodes.
+func (j *judgement) doubtTampering() (all doubts) {
+	for _, f := range j.res.Faults {
+		if run.CauseOf(f.Measured) == run.CauseRemovedExternally && f.Site().Nodes != nil {
+			cause := findings.Finding{Reason: run.NodeEnded, Why: "another program removed " + f.ID + " " + f.Kind}
+			all = append(all, doubt{Finding: cause, explains: nodeExit, span: since(f.Start), nodes: f.Site().Nodes})
+		}
+	}
+	return all
+}
+
+// findDoubtAboutRun returns the first doubt that forbids a pass.
+func (j *judgement) findDoubtAboutRun() findings.Finding {
+	d := j.doubts.first(func(d doubt) bool { return d.forbidsPass })
+	mayHaveCause := []run.Reason{run.ToolBroken, run.ClientBroken, run.SetupFailed, run.TestbedBroken, run.EndedEarly}
+	if slices.Contains(mayHaveCause, d.Reason) {
+		return j.withRootCause(d.Finding)
+	}
+	return d.Finding
+}
+
+// withRootCause names the doubt, if any, that can explain why a part of the testbed failed.
+func (j *judgement) withRootCause(f findings.Finding) findings.Finding {
+	return j.doubts.weigh(failure{f, brokenTestbed, []run.Span{record.AllTime}, nil}).Finding
+}

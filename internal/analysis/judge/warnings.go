@@ -1,0 +1,56 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/run"
+)
+
+// warnings returns what did not decide the verdict, but qualifies it. ranked has the decisive candidate first.
+func (j *judgement) warnings(store storeFailures, ranked []candidate) []string {
+	rec, res, chosen := j.rec, j.res, ranked[0]
+	var all []string
+
+	for _, c := range ranked[1:] {
+		isSevere := c == store.dataRace || c == store.hiddenBy(ranked) || c.Finding == j.findDisagreement()
+		if isSevere {
+			all = append(all, c.Why)
+		}
+	}
+	all = append(all, j.doubts.warnings(chosen)...)
+
+	for _, f := range res.Faults {
+		if j.isOnlyRestartedLate(f) {
+			all = append(all, fmt.Sprintf("fault %s %s took effect, but the restart was late: %s", f.ID, f.Kind, f.Why))
+		}
+	}
+	if c := res.Host.Cause; c != nil && c.Metric == run.BrownoutCPUQuota && !strings.Contains(chosen.Why, res.Host.Why) {
+		all = append(all, res.Host.Why)
+	}
+	if rec.Plan.Load.Source().Keyed {
+		all = append(all, progress.RefusedWritesWarning(rec))
+	}
+	for _, e := range rec.Events {
+		if e.Type == run.Note && e.Kind == run.WarningNote {
+			all = append(all, e.Text)
+		}
+	}
+
+	all = slices.Concat(all, j.httpWarnings(), j.splitWarnings(), j.stallWarnings(), hotFunctionWarnings(res.Faults),
+		j.steeringWarnings(), restartWarnings(rec), coverageWarnings(rec))
+	switch chosen.verdict {
+	case run.Violation:
+		all = append(all, clientProgramWarning(rec))
+	case run.Pass:
+		all = append(all, unexercisedReplicaWarnings(rec, res.Faults)...)
+	}
+
+	for i := range all {
+		all[i] = findings.OneLine(all[i])
+	}
+	return slices.DeleteFunc(all, func(text string) bool { return text == "" })
+}
