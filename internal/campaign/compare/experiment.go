@@ -55,6 +55,7 @@ type TargetRun struct {
 	Verdict run.Verdict `json:"verdict"`
 	Reason  run.Reason  `json:"reason,omitempty"`
 	Why     string      `json:"why"`
+	Notes   []string    `json:"notes,omitempty"` // what qualifies the verdict
 	// Measurements holds the run's measurements: one for each of [Experiment.Results], followed by one for each of
 	// [Experiment.SecondaryResults].
 	Measurements []metric.Measurement `json:"figures"`

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -97,7 +98,23 @@ func (e *Experiment) Report(dir string) *Report {
 	r.tables = []table{main, other}
 	r.ciCases = append(r.ciCases, ciCase{name: "verdict", text: e.Why, verdict: e.Verdict})
 	r.addPairs(e, dir)
+
+	var notes [2][]string
+	for _, p := range e.Pairs {
+		notes[0] = append(notes[0], p.A.Notes...)
+		notes[1] = append(notes[1], p.B.Notes...)
+	}
+	r.addVerdictNotes("a", notes[0])
+	r.addVerdictNotes("b", notes[1])
 	return r
+}
+
+// addVerdictNotes adds what qualifies the verdicts of one side's runs. Each note that several runs share stands once.
+func (r *Report) addVerdictNotes(side string, notes []string) {
+	for _, note := range slices.Compact(slices.Sorted(slices.Values(notes))) {
+		r.notes = append(r.notes, side+": "+note)
+		r.ciCases = append(r.ciCases, ciCase{name: "note on " + side + ": " + note, verdict: run.NotChecked, warn: true})
+	}
 }
 
 // tableRow returns the metric's row in the report. result is the text of the last cell.
@@ -197,6 +214,7 @@ func (c RunComparison) Report() *Report {
 		r.runs.Rows = append(r.runs.Rows, row{
 			Cells: []string{side, f.Dir, verdict}, Class: cssClassOf(f.Verdict), Dirs: map[int]string{1: f.Dir},
 		})
+		r.addVerdictNotes(side, text.VerdictNotes(f.Result))
 		for _, m := range f.Missing {
 			r.notes = append(r.notes, side+": unavailable: "+m)
 		}

@@ -23,6 +23,7 @@ type CoverageTally struct {
 	// never count as having reached their cluster state.
 	UnverifiedPlans   Coverage
 	VerifiedFaults    map[string]int    // number of verified faults, by kind
+	UnreachedLimits   map[string]int    // how many of those were limits that the store stayed below
 	UnverifiedReasons map[string]string // for each kind of fault, the reason why one such fault was not verified
 	ClusterStates     []StateCoverage
 	Actions           map[string]ActionCount // action counts, by kind
@@ -51,6 +52,7 @@ func NewCoverageTally() *CoverageTally {
 	t := &CoverageTally{
 		InjectedPlans: Coverage{}, PlansReachingState: Coverage{}, UnverifiedPlans: Coverage{},
 		VerifiedFaults:    map[string]int{},
+		UnreachedLimits:   map[string]int{},
 		UnverifiedReasons: map[string]string{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{},
 	}
 	for _, m := range clusterStates {
@@ -132,7 +134,7 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	return nil
 }
 
-// addFaults counts the verified faults of a run, and returns whether each measured fault was verified, by ID.
+// addFaults counts the verified faults of a run, and returns whether each measured fault affected the store, by ID.
 func (t *CoverageTally) addFaults(events []run.Event) (verified map[string]bool) {
 	latest := map[string]run.Event{}
 	var ids []string
@@ -150,6 +152,11 @@ func (t *CoverageTally) addFaults(events []run.Event) (verified map[string]bool)
 			t.VerifiedFaults[e.Kind]++
 		} else if t.UnverifiedReasons[e.Kind] == "" || e.Bit == run.EffectAbsent {
 			t.UnverifiedReasons[e.Kind] = run.FirstLine(e.Text)
+		}
+
+		if (run.Fault{Bit: e.Bit, Measured: e.Measured}).IsUnreachedLimit() {
+			t.UnreachedLimits[e.Kind]++
+			verified[id] = false
 		}
 	}
 	return verified

@@ -101,3 +101,22 @@ func TestOnlyAVerifiedFaultInAnObservedStateCountsAsCoverage(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitThatWasNotReachedIsNamedAndCoversNothing(t *testing.T) {
+	limit := func(id string, isReached bool) run.Event {
+		measured := map[string]any{run.LimitReachedKey: isReached}
+		return run.Event{Type: run.FaultMeasured, Fault: id, Kind: "cpu.quota", Bit: run.EffectVerified, Measured: measured}
+	}
+	tally := NewCoverageTally()
+	affected := tally.addFaults([]run.Event{limit("f1", false), limit("f2", false), limit("f2", true)})
+	if affected["f1"] || !affected["f2"] {
+		t.Errorf("affected the store: %v, want only f2", affected)
+	}
+
+	var stored, resumed Report
+	tally.writeTo(&stored, nil)
+	newTallyFromReport(stored, nil).writeTo(&resumed, nil)
+	if rows := resumed.unreachedLimitRows(); len(rows) != 1 || !strings.HasSuffix(rows[0].Text, "cpu.quota (1 of 2)") {
+		t.Errorf("rows: %v", rows)
+	}
+}

@@ -34,6 +34,8 @@ type Report struct {
 	// UnverifiedReasons maps each kind of fault that was injected but never verified to an example of the reason.
 	UnverifiedReasons map[string]string `json:"unverified,omitempty"`
 	VerifiedFaults    map[string]int    `json:"verified,omitempty"` // number of verified faults, by kind
+	// UnreachedLimits counts those of VerifiedFaults that were limits which the store stayed below.
+	UnreachedLimits map[string]int `json:"limits_not_reached,omitempty"`
 
 	Triggers TriggerCount `json:"triggers,omitzero"`
 	// number of plans by workload, not counting the scenario's own workload

@@ -65,6 +65,9 @@ func (t *CoverageTally) addReport(r Report) {
 	for kind, n := range r.VerifiedFaults {
 		t.VerifiedFaults[kind] += n
 	}
+	for kind, n := range r.UnreachedLimits {
+		t.UnreachedLimits[kind] += n
+	}
 	maps.Copy(t.UnverifiedReasons, r.UnverifiedReasons)
 	for _, m := range r.ClusterStates {
 		if i := slices.IndexFunc(t.ClusterStates,
@@ -89,6 +92,7 @@ func (t *CoverageTally) writeTo(r *Report, cells []Cell) {
 	r.Triggers = t.Triggers
 	r.Workloads = t.Workloads
 	r.VerifiedFaults = t.VerifiedFaults
+	r.UnreachedLimits = t.UnreachedLimits
 	r.UnverifiedReasons = maps.Clone(t.UnverifiedReasons)
 	maps.DeleteFunc(r.UnverifiedReasons, func(kind, _ string) bool { return t.VerifiedFaults[kind] > 0 })
 	r.ClusterStates, r.Cells, r.UncoveredCells, r.CoveredCells = t.ClusterStates, len(cells), t.UncoveredCells(cells), nil

@@ -25,7 +25,7 @@ func (r Report) Summary() summary.Summary {
 		states = nil
 	}
 	rows := slices.Concat(r.activityRows(), r.callRows(), r.Graphs.rows(), r.Code.rows(), states, r.missedCellRows(),
-		r.countRows(), r.unverifiedRows())
+		r.countRows(), r.unreachedLimitRows(), r.unverifiedRows())
 	coverage := summary.Section{Rows: rows, Table: r.coverageTable(), Untried: r.untriedTable()}
 	return r.withCodeStalls(r.withStalls(r.Summarize(effort, coverage)))
 }
@@ -92,6 +92,17 @@ func (r Report) countRows() (rows []summary.Row) {
 		rows = append(rows, summary.Row{Label: "Workloads", Text: strings.Join(workloads, ", ")})
 	}
 	return rows
+}
+
+func (r Report) unreachedLimitRows() []summary.Row {
+	var texts []string
+	for _, kind := range slices.Sorted(maps.Keys(r.UnreachedLimits)) {
+		texts = append(texts, fmt.Sprintf("%s (%d of %d)", kind, r.UnreachedLimits[kind], r.VerifiedFaults[kind]))
+	}
+	if texts == nil {
+		return nil
+	}
+	return []summary.Row{{Label: "Limits", Text: "limit not reached, and so not covered: " + strings.Join(texts, ", ")}}
 }
 
 // unverifiedRows names the kinds of fault that never took effect. The screen gives the reason for the first of them.

@@ -226,6 +226,7 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 		arm.Verdict = outcomes[i].Result.Verdict
 		arm.Reason = outcomes[i].Result.Reason
 		arm.Why = strings.TrimSpace(outcomes[i].Result.Why)
+		arm.Notes = text.VerdictNotes(outcomes[i].Result)
 		if err := e.Measure(outcomes[i].Dir, arm); err != nil {
 			return out, fmt.Errorf("%s: %w", outcomes[i].Dir, err)
 		}

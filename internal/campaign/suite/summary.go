@@ -82,7 +82,7 @@ func verdictOf(o text.Outcome) run.Verdict {
 	return run.Inconclusive
 }
 
-// outcomeRows returns a row for a run. A run that did not pass also gets its reason, and the command that shows it.
+// outcomeRows returns the rows for a run and its notes. A run that did not pass also gets its reason, and the command that shows it.
 func outcomeRows(label string, o text.Outcome) []summary.Row {
 	row := summary.Row{Label: label, Text: o.Scenario}
 	if o.Dir != "" && !errors.Is(o.Err, text.ErrUnfinished) {
@@ -91,8 +91,13 @@ func outcomeRows(label string, o text.Outcome) []summary.Row {
 	if o.ExitCode != 0 {
 		row.Text += ": " + o.Reason()
 	}
-	if o.ExitCode == 0 || o.Result.Schema == "" {
-		return []summary.Row{row}
+
+	rows := []summary.Row{row}
+	for _, note := range text.VerdictNotes(o.Result) {
+		rows = append(rows, summary.Row{Text: note})
 	}
-	return []summary.Row{row, {Command: []string{"show", o.Dir}}}
+	if o.ExitCode == 0 || o.Result.Schema == "" {
+		return rows
+	}
+	return append(rows, summary.Row{Command: []string{"show", o.Dir}})
 }

@@ -82,6 +82,9 @@ func newFaultView(f run.Fault) faultView {
 		b.Dose = joinClauses(strings.TrimSpace("requested "+requested), "not injected",
 			f.Explanation())
 		return b
+	case f.IsUnreachedLimit():
+		b.Dose = f.DescribeUnreached()
+		b.Rest = f.Why
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
 			cmp.Or(requested, f.Kind), cmp.Or(text.FormatParams(f.Measured), "nothing"))

@@ -65,9 +65,6 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	if judged {
 		s.Cause = strings.Join(slowdownCauses(text.MarkSkippedChecks(res)), "; ")
 		s.Notes = text.VerdictNotes(res)
-		if unchecked := text.SkippedChecksNote(res); unchecked != "" {
-			s.Notes = append(s.Notes, unchecked)
-		}
 	}
 	if running {
 		s.Verdict = VerdictRunning

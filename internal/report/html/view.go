@@ -150,7 +150,7 @@ var templateFuncs = template.FuncMap{
 	"mark":         verdictMark,
 	"word":         text.VerdictLabel,
 	"stores":       text.StoreSentences,
-	"injected":     text.WasInjected,
+	"faultMark":    text.FaultMark,
 	"where":        text.ExpectationPosition,
 	"time":         quantity.Time,
 	"opsRate":      text.FormatIfMeasured[float64],

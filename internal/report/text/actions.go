@@ -10,28 +10,6 @@ import (
 	"brownout/internal/run"
 )
 
-// printActions prints each operator action, whether it was verified, and its impact on the clients.
-func printActions(b *printer, r run.Result) {
-	if len(r.Actions) == 0 {
-		return
-	}
-	b.WriteString("\nActions\n")
-	for _, a := range r.Actions {
-		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.Label()), DescribeAction(a))
-		if t := a.Trigger; neverFired(t) {
-			b.printf("      trigger never fired: %s: %s\n", t.When, t.Why)
-			for _, event := range t.Similar {
-				b.printf("      similar: %s\n", event)
-			}
-			continue
-		}
-		b.printf("      %s\n", DescribeActionOutcome(a))
-		if impact := DescribeActionImpact(a); impact != "" {
-			b.printf("      client impact: %s\n", impact)
-		}
-	}
-}
-
 // DescribeAction describes an operator action in one line: its kind, nodes, time and parameters.
 func DescribeAction(a run.Action) string {
 	when := "at " + quantity.TimeOffset(a.Start)
@@ -94,27 +72,6 @@ func adviseOnAction(r run.Result) string {
 		return ""
 	}
 	return adviseOnTrigger(r.Actions[i].ID)
-}
-
-// printActionsMarkdown prints the "Actions" section of summary.md.
-func printActionsMarkdown(b *printer, r run.Result) {
-	if len(r.Actions) == 0 {
-		return
-	}
-	b.WriteString("\n## Actions\n\n| action | outcome | client impact |\n|---|---|---|\n")
-	for _, a := range r.Actions {
-		b.printf("| %s %s | %s %s | %s |\n", a.Label(), DescribeAction(a), VerdictSymbol(string(a.Verified)),
-			DescribeActionOutcome(a),
-			DescribeActionImpact(a))
-	}
-}
-
-// actionVerdict returns the verdict of an action's JUnit test case.
-func actionVerdict(a run.Action) run.Verdict {
-	if a.Verified == run.EffectVerified {
-		return run.Pass
-	}
-	return run.Inconclusive
 }
 
 // describePlannedOperations returns a line for each of the given operator actions or mitigations of a plan.

@@ -101,32 +101,45 @@ func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	return c
 }
 
-// SkippedChecksNote returns a note that names which of the linearizability and durability checks a run skipped, or ""
-// if it skipped neither.
-func SkippedChecksNote(r run.Result) string {
+// skippedChecksNote names the checks that a run could not make, or returns "".
+func skippedChecksNote(r run.Result) string {
 	r = MarkSkippedChecks(r)
 	var names []string
-	if r.Consistency.Verdict == run.NotChecked {
+	if r.Consistency.Verdict == run.NotChecked && !hasOnlyWorkloadChecks(r) {
 		names = append(names, "linearizability")
 	}
-	if r.Durability.Verdict == run.NotChecked {
+	if r.Durability.Verdict == run.NotChecked && !hasOnlyWorkloadChecks(r) {
 		names = append(names, "durability")
 	}
-	if len(names) == 0 {
-		return ""
+	for _, c := range r.Checks {
+		if c.Verdict == run.NotChecked {
+			names = append(names, c.Name)
+		}
 	}
-	return notCheckedLabel + ": " + strings.Join(names, ", ")
+	return withLabel(notCheckedLabel+": ", strings.Join(names, ", "))
 }
 
-// VerdictNotes returns the lines that accompany a verdict: the store's documented guarantee, and the warnings.
-func VerdictNotes(r run.Result) (notes []string) {
-	if g := r.Guarantee; g != nil && g.Text != "" {
-		notes = append(notes, g.Text) // The text itself says that it is about a guarantee.
+// lowerBoundsNote names the expectations whose value is only a lower bound, or returns "".
+func lowerBoundsNote(r run.Result) string {
+	var texts []string
+	for _, e := range r.Expectations {
+		if e.AtLeast && e.Observed != nil {
+			texts = append(texts, e.Text+" ("+FormatObservedValue(e)+")")
+		}
+	}
+	return withLabel("only a lower bound: ", strings.Join(texts, ", "))
+}
+
+// VerdictNotes returns all that qualifies a verdict. Every view of a verdict prints these lines.
+func VerdictNotes(r run.Result) []string {
+	notes := []string{"", unreachedLimitsNote(r.Faults), lowerBoundsNote(r), skippedChecksNote(r)}
+	if g := r.Guarantee; g != nil {
+		notes[0] = g.Text // The text itself says that it is about a guarantee.
 	}
 	for _, w := range r.Warnings {
 		notes = append(notes, "warning: "+w)
 	}
-	return notes
+	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }
 
 // WasInjected reports whether a fault was ever active.

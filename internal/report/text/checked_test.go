@@ -71,7 +71,7 @@ func TestReportListsSkippedChecks(t *testing.T) {
 	} {
 		r := passingResult()
 		tt.change(&r)
-		if got := SkippedChecksNote(r); got != tt.want {
+		if got := skippedChecksNote(r); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -8,22 +8,6 @@ import (
 	"brownout/internal/run"
 )
 
-// printFixes prints a line for each fix, which is a mitigation that the scenario applied during a fault, with the
-// change that it made.
-func printFixes(b *printer, r run.Result) {
-	if len(r.Fixes) == 0 {
-		return
-	}
-	b.WriteString("\nFixes\n")
-	for _, f := range r.Fixes {
-		what, effect := describeFix(r, f)
-		b.printf("  %s  %s\n", b.withVerdictSymbol(string(f.TookHold), f.ID), joinNonEmpty(": ", what, effect))
-		if f.TookHold != run.EffectVerified && f.Why != "" {
-			b.printf("      %s\n", f.Why)
-		}
-	}
-}
-
 // describeFix returns what a mitigation (a fix) changed, and how much of the fault's client impact it removed.
 func describeFix(r run.Result, f run.Fix) (what, effect string) {
 	what = f.Kind
@@ -84,34 +68,4 @@ func formatRestoredShare(f run.Fix) string {
 		return "performance got worse"
 	}
 	return fmt.Sprintf("%.0f %% of the loss recovered", min(*f.Regained, 1)*100)
-}
-
-// printFixesMarkdown prints the "Fixes" section of summary.md.
-func printFixesMarkdown(b *printer, r run.Result) {
-	if len(r.Fixes) == 0 {
-		return
-	}
-	b.WriteString("\n## Fixes\n\n| fix | verified | baseline → slow → fixed: p50 | p99 | throughput | " +
-		"|\n|---|---|---|---|---|---|\n")
-	for _, f := range r.Fixes {
-		column := func(show func(*run.Pace) string) string {
-			var words []string
-			for _, p := range []*run.Pace{f.Before, f.Slow, f.Fixed} {
-				if p != nil {
-					words = append(words, show(p))
-				}
-			}
-			return strings.Join(words, " → ")
-		}
-		what, _ := describeFix(r, f)
-		about := f.Why
-		if f.TookHold == run.EffectVerified && f.Fixed != nil {
-			about = formatRestoredShare(f)
-		}
-		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, what,
-			VerdictSymbol(string(f.TookHold)), f.TookHold,
-			column(func(p *run.Pace) string { return FormatBounded(p.P50, p.AtLeastFrom) }),
-			column(func(p *run.Pace) string { return FormatBounded(p.P99, p.AtLeastFrom) }),
-			column(func(p *run.Pace) string { return quantity.ThreeDigits(p.Throughput) + "/s" }), about)
-	}
 }

@@ -28,21 +28,11 @@ func (r Remark) Place() string {
 }
 
 // Remarks returns one remark for each unmet expectation of a run, preceded by the verdict's reason if no expectation
-// covers it. Remarks for the run's [VerdictNotes] and for its skipped checks follow. A run that passed has only the
-// remarks for notes and skipped checks.
+// covers it. The run's [VerdictNotes] follow.
 func Remarks(o Outcome) []Remark {
 	all := problemRemarks(o)
-
-	var notes []string
-	if g := o.Result.Guarantee; g != nil {
-		notes = append(notes, g.Text)
-	}
-	notes = append(notes, o.Result.Warnings...)
-
-	for _, note := range append(notes, SkippedChecksNote(o.Result)) {
-		if note != "" {
-			all = append(all, Remark{File: o.File, Text: note})
-		}
+	for _, note := range VerdictNotes(o.Result) {
+		all = append(all, Remark{File: o.File, Text: strings.TrimPrefix(note, "warning: ")})
 	}
 	return all
 }

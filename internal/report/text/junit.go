@@ -72,29 +72,15 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	for _, c := range r.Checks {
 		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, strings.Join(c.Output, "\n"))
 	}
-	for _, f := range r.Faults {
-		v := run.Inconclusive
-		message := fmt.Sprintf("%s, %s. %s", EffectLabel(f.Bit), HealLabel(f.Healed), f.Why)
-		switch {
-		case f.Bit == run.EffectVerified && f.Healed == run.HealedYes:
-			v = run.Pass
-		case !WasInjected(f):
-			message = joinNonEmpty(". ", "not injected", f.Explanation())
+	for _, section := range timelineSections(r) {
+		for _, e := range section.entries {
+			verdict := run.Inconclusive
+			if e.isVerified() {
+				verdict = run.Pass
+			}
+			kind := strings.Replace(e.kind, "fault", "dose", 1) // CI systems have stored this type
+			add(e.kind+": "+e.name, verdict, kind, joinNonEmpty(": ", e.timing, e.notes[0]), strings.Join(e.lines(), "\n"))
 		}
-		add(fmt.Sprintf("fault: %s %s", f.Label(), f.Kind), v, "dose", message,
-			fmt.Sprintf("requested %s\nmeasured %s", formatRequestedOrNothing(f),
-				formatParamsOrNothing(f.Measured)))
-	}
-	for _, x := range r.Resources {
-		add("resource: "+ResourceName(x), passIfVerified(x.Verified), "resource", x.Why, "")
-	}
-	for _, e := range r.LoadEntries {
-		add("load: "+e.Label(), passIfVerified(e.Verified), "load", e.Why,
-			"requested "+e.Requested+"\nmeasured "+DescribeOfferedLoad(e))
-	}
-	for _, a := range r.Actions {
-		add(fmt.Sprintf("action: %s %s", a.Label(), a.Kind), actionVerdict(a), "action", DescribeActionOutcome(a),
-			DescribeAction(a))
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, verdictCaseBody(r))
 	var end int64
@@ -121,14 +107,6 @@ func verdictCaseBody(r run.Result) string {
 		}
 	}
 	return strings.Join(lines, "\n")
-}
-
-// passIfVerified returns [run.Pass] if a probe verified the effect, and [run.Inconclusive] otherwise.
-func passIfVerified(b run.Bit) run.Verdict {
-	if b == run.EffectVerified {
-		return run.Pass
-	}
-	return run.Inconclusive
 }
 
 // historyCheckVerdict maps the result of a linearizability or durability check to the verdict of its test case.

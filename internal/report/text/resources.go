@@ -23,20 +23,6 @@ func abbreviateNodes(nodes []string) string {
 	return strings.Join(nodes, ", ")
 }
 
-// printResources prints each resource limit and link delay that applies throughout the run, with its verification.
-func printResources(b *printer, r run.Result) {
-	if len(r.Resources) > 0 {
-		b.WriteString("\nResources\n")
-	}
-	for _, x := range r.Resources {
-		verdict := "not verified"
-		if x.Verified == run.EffectVerified {
-			verdict = "verified"
-		}
-		b.printf("  %s\n      %s: %s\n", b.withVerdictSymbol(string(x.Verified), ResourceName(x)), verdict, x.Why)
-	}
-}
-
 // mergeVerifiedResources merges the verified resource limits that have the same name and requested values. A merged
 // limit keeps the measurement of the first of them.
 func mergeVerifiedResources(all []run.Resource) (out []run.Resource) {
@@ -52,16 +38,6 @@ func mergeVerifiedResources(all []run.Resource) (out []run.Resource) {
 		out[i].Nodes = slices.Concat(out[i].Nodes, x.Nodes)
 	}
 	return out
-}
-
-// printResourcesMarkdown prints the "Resources" section of summary.md.
-func printResourcesMarkdown(b *printer, r run.Result) {
-	if len(r.Resources) > 0 {
-		b.WriteString("\n## Resources\n\n| resource | verified | measurement |\n|---|---|---|\n")
-	}
-	for _, x := range r.Resources {
-		b.printf("| %s | %s %s | %s |\n", ResourceName(x), VerdictSymbol(string(x.Verified)), x.Verified, x.Why)
-	}
 }
 
 // printPlanResources prints the regions, link delays and resources of a plan.

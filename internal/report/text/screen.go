@@ -219,10 +219,12 @@ func (s *shortReport) printVerdict() {
 	if reason := briefReason(r); reason != "" {
 		s.printLine("  ", reason, unlimitedRows)
 	}
-	if g := r.Guarantee; g != nil && g.Text != "" {
-		s.printLine("  ", g.Text, unlimitedRows)
-	}
-	for _, w := range r.Warnings {
-		s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", w, unlimitedRows)
+
+	for _, note := range VerdictNotes(r) {
+		if warning, isWarning := strings.CutPrefix(note, "warning: "); isWarning {
+			s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", warning, unlimitedRows)
+		} else if note != skippedChecksNote(r) { // those have their rows under Checks
+			s.printLine("  ", note, unlimitedRows)
+		}
 	}
 }

@@ -1,7 +1,6 @@
 package text
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,20 +29,10 @@ func groupRepetitions[T any](all []T, id func(T) string) (groups [][]T) {
 
 func faultID(f run.Fault) string { return f.ID }
 
-// A timelineEntry is a fault, load change, action, mitigation or resource limit in the short form of a result.
-type timelineEntry struct {
-	id string
-	// verified is whether a probe verified that the entry took effect.
-	verified run.Bit
-	label    string
-	timing   string
-	notes    []string // lines printed below the entry; the first line is the measurement
-}
-
 // mergeRepetitions replaces the repetitions of each timeline entry with a single one: the first repetition that was not
 // verified, or the first repetition if all were verified.
 func mergeRepetitions(all []timelineEntry) (out []timelineEntry) {
-	unverified := func(e timelineEntry) bool { return e.verified != run.EffectVerified && e.verified != unreachedLimit }
+	unverified := func(e timelineEntry) bool { return !e.isVerified() }
 	for _, group := range groupRepetitions(all, func(e timelineEntry) string { return e.id }) {
 		e := group[max(slices.IndexFunc(group, unverified), 0)]
 		if n := len(group); n > 1 {
@@ -56,23 +45,25 @@ func mergeRepetitions(all []timelineEntry) (out []timelineEntry) {
 
 // printTimeline prints the faults and the other timeline entries, each with its verification.
 func (s *shortReport) printTimeline() {
-	var faults []timelineEntry
-	for _, f := range s.result.Faults {
-		faults = append(faults, newFaultEntry(f))
+	r := s.result
+	r.Resources = mergeVerifiedResources(r.Resources)
+	sections := timelineSections(r)
+
+	var titles, folded []string
+	for _, section := range sections {
+		titles = append(titles, section.title)
 	}
-	others := nonFaultEntries(s.result)
-	if heading := timelineHeading(s.result); heading != "" && s.density < densityEssentialsOnly {
-		s.WriteString(heading + "\n")
+	if titles != nil && s.density < densityEssentialsOnly {
+		s.WriteString(capitalize(strings.Join(titles, ", ")) + "\n")
 	}
-	for _, e := range mergeRepetitions(faults) {
-		s.printEntry(e)
-	}
-	var folded []string
-	for _, e := range others {
-		if s.density < densityVerifiedOnOneLine || e.verified != run.EffectVerified {
-			s.printEntry(e)
-		} else if !slices.Contains(folded, e.id) {
-			folded = append(folded, e.id)
+
+	for _, section := range sections {
+		for _, e := range mergeRepetitions(section.entries) {
+			if e.kind == "fault" || s.density < densityVerifiedOnOneLine || e.mark != run.EffectVerified {
+				s.printEntry(e)
+			} else if !slices.Contains(folded, e.shortName()) {
+				folded = append(folded, e.shortName())
+			}
 		}
 	}
 	if folded != nil {
@@ -80,98 +71,21 @@ func (s *shortReport) printTimeline() {
 	}
 }
 
-// timelineHeading names the kinds of timeline entry that a result has, as in "Faults, actions". It returns "" if the
-// result has none.
-func timelineHeading(r run.Result) string {
-	var names []string
-	for _, kind := range []struct {
-		name  string
-		count int
-	}{
-		{"faults", len(r.Faults)},
-		{"load changes", len(r.LoadEntries)},
-		{"actions", len(r.Actions)},
-		{"fixes", len(r.Fixes)},
-		{"resource limits", len(r.Resources)},
-	} {
-		if kind.count > 0 {
-			names = append(names, kind.name)
-		}
-	}
-	if names == nil {
-		return ""
-	}
-	heading := strings.Join(names, ", ")
-	return strings.ToUpper(heading[:1]) + heading[1:]
-}
-
 func (s *shortReport) printEntry(e timelineEntry) {
-	if e.verified == unreachedLimit {
+	if e.mark == unreachedLimit {
 		s.printItem(unreachedLimit, e.label+": "+e.notes[0], unlimitedRows)
 		return
 	}
-	if s.density >= densityOneLineEach && e.verified == run.EffectVerified {
+	if s.density >= densityOneLineEach && e.mark == run.EffectVerified {
 		s.printItem("yes", joinNonEmpty(": ", e.label, e.notes[0]), oneRow)
 		return
 	}
-	s.printItem(string(e.verified), joinNonEmpty(" ", e.label, e.timing), s.rowLimit(densityEssentialsOnly, 2))
+	s.printItem(string(e.mark), joinNonEmpty(" ", e.label, e.timing), s.rowLimit(densityEssentialsOnly, 2))
 	for i, note := range e.notes {
-		if i == 0 || s.density < densityClippedNotes || e.verified != run.EffectVerified {
+		if i == 0 || s.density < densityClippedNotes || e.mark != run.EffectVerified {
 			s.printClippedNote(note, 3) // a probe's raw measurements can fill the screen; --details has them
 		}
 	}
-}
-
-func newFaultEntry(f run.Fault) timelineEntry {
-	e := timelineEntry{id: f.ID, verified: f.Bit, label: joinNonEmpty(" ", f.Label(), f.Kind, faultLocation(f))}
-	if !WasInjected(f) {
-		e.verified = run.NotChecked
-		e.timing = "was not injected"
-		e.notes = []string{f.Explanation()}
-		return e
-	}
-	e.timing = "at " + FormatRunTime(f.Start) + " for " + FormatDuration(f.End-f.Start)
-	switch {
-	case f.Bit != run.EffectVerified:
-		e.timing += ": " + EffectLabel(f.Bit)
-		e.notes = []string{RoundMeasurements(f.Why)}
-	case f.Healed != run.HealedYes:
-		e.verified = run.EffectUnmeasured
-		e.timing += ": " + HealLabel(f.Healed)
-		e.notes = []string{RoundMeasurements(f.Why)}
-	case f.IsUnreachedLimit():
-		e.verified = unreachedLimit
-		e.notes = []string{f.DescribeUnreached()}
-	default:
-		measured := cmp.Or(RoundMeasurements(cmp.Or(f.Brief, f.Why)), withLabel("measured ", FormatParams(f.Measured)))
-		// Append the requested parameters, except those whose values the measurement already shows.
-		words := strings.FieldsFunc(measured, func(r rune) bool { return strings.ContainsRune(" +,()", r) })
-		for i := range len(words) - 1 { // a unit may follow its number after a space
-			words = append(words, words[i]+words[i+1])
-		}
-		rest := NonDefaultParams(f.Kind, f.Requested)
-		maps.DeleteFunc(rest, func(key string, v any) bool {
-			value := formatParamValue(key, v)
-			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
-		})
-		requested := FormatRequested(f.Kind, rest)
-		unaffected := withLabel("no operation met it on ", plan.Params(f.Measured).String(run.UnaffectedKey))
-		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), unaffected, f.DescribeIdleLinks(), requested)}
-	}
-	if t := f.Trigger; t != nil {
-		e.notes = append(e.notes, "triggered "+t.Event)
-	}
-	return e
-}
-
-// requestsHit says how many of the application's requests a fault on requests has hit. It is "" for other faults.
-func requestsHit(f run.Fault) string {
-	measured := plan.Params(f.Measured)
-	if !measured.Has(run.RequestsHitKey) {
-		return ""
-	}
-	return fmt.Sprintf("hit %.0f of %.0f matching requests", measured.Float(run.RequestsHitKey),
-		measured.Float(run.RequestsMatchedKey))
 }
 
 // faultLocation describes where a fault was injected: its selector, followed by the selected nodes.
@@ -279,46 +193,4 @@ func NonDefaultParams(kind string, params map[string]any) map[string]any {
 func formatParamValue(key string, v any) string {
 	_, value, _ := strings.Cut(quantity.FormatParameter(key, v), " ")
 	return strings.ReplaceAll(value, " ", "")
-}
-
-// nonFaultEntries returns the load changes, actions, mitigations and resource limits of a result.
-func nonFaultEntries(r run.Result) (out []timelineEntry) {
-	measured := func(verified run.Bit, why, brief string) []string {
-		if verified == run.EffectVerified {
-			why = cmp.Or(brief, why)
-		}
-		return []string{RoundMeasurements(why)}
-	}
-	for _, e := range r.LoadEntries {
-		when := "at " + FormatRunTime(e.Start) + " for " + FormatDuration(e.End-e.Start)
-		if e.End == e.Start {
-			when = "did not start"
-		}
-		notes := []string{RoundMeasurements(DescribeOfferedLoad(e))}
-		out = append(out, timelineEntry{e.ID, e.Verified, e.Label() + " " + e.Requested, when, notes})
-	}
-	for _, a := range r.Actions {
-		what := joinNonEmpty(" ", a.Label(), a.Kind, withLabel("on ", abbreviateNodes(a.Nodes)))
-		when := "at " + FormatRunTime(a.Start)
-		notes := measured(a.Verified, describeActionEffect(a), withLabel("verified: ", a.Brief))
-		if neverFired(a.Trigger) {
-			when = "did not start"
-		} else if a.Trigger != nil {
-			notes = append(notes, "triggered "+a.Trigger.Event)
-		}
-		out = append(out, timelineEntry{a.ID, a.Verified, what, when, notes})
-	}
-	for _, f := range r.Fixes {
-		what, effect := describeFix(r, f)
-		if f.TookHold != run.EffectVerified {
-			effect = RoundMeasurements(f.Why)
-		}
-		out = append(out, timelineEntry{f.ID, f.TookHold, f.ID + " " + what, "", []string{effect}})
-	}
-	out = mergeRepetitions(out)
-	for _, x := range mergeVerifiedResources(r.Resources) {
-		notes := measured(x.Verified, x.Why, x.Brief)
-		out = append(out, timelineEntry{x.Name, x.Verified, ResourceName(x), "throughout", notes})
-	}
-	return out
 }

@@ -79,11 +79,7 @@ func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 		item(c.name, c.verdict, c.why)
 		printOutputMarkdown(b, c.output)
 	}
-	printResourcesMarkdown(b, r)
-	printFaultsMarkdown(b, r.Faults, r.Phases)
-	printLoadEntriesMarkdown(b, r.LoadEntries, r.Phases)
-	printActionsMarkdown(b, r)
-	printFixesMarkdown(b, r)
+	printTimelineMarkdown(b, r)
 	printPhasesMarkdown(b, r)
 	b.WriteString("\n## Testbed\n\n")
 	item("load", r.Load.Verdict, formatCheckDetails(r.Load.Verdict, describeLoad(r.Load), r.Load.Why))
@@ -117,27 +113,6 @@ func printFailedNodesMarkdown(b *printer, nodes []run.FailedNode) {
 		if len(n.LogTail) > 0 {
 			b.WriteString("\n" + escape.MarkdownBlock(strings.Join(n.LogTail, "\n")))
 		}
-	}
-}
-
-func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
-	if len(faults) == 0 {
-		return
-	}
-	b.WriteString("\n## Faults\n\n| fault | on | provider | requested | measured | verified | healed | " +
-		"recovery time |\n")
-	b.WriteString("|---|---|---|---|---|---|---|---|\n")
-	for _, f := range faults {
-		b.printf("| %s %s | %s | %s | %s | ", f.Label(), f.Kind, abbreviateNodes(f.Nodes), f.Provider,
-			formatRequestedOrNothing(f))
-		if !WasInjected(f) {
-			b.printf("%s | %s not injected | | |\n", f.Explanation(), VerdictSymbol(run.NotChecked))
-			continue
-		}
-		b.printf("%s | %s %s | %s %s | %s |\n",
-			formatParamsOrNothing(f.Measured), VerdictSymbol(string(f.Bit)), f.Bit,
-			VerdictSymbol(string(f.Healed)), f.Healed,
-			formatRecoveryTime(f, phases))
 	}
 }
 

@@ -98,11 +98,7 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	for _, note := range VerdictNotes(r) {
 		b.printf("  %s\n", b.withANSIStyle("33", escapedText(escape.SingleLine(note))))
 	}
-	printResources(b, r)
-	printFaults(b, r)
-	printLoadEntries(b, r)
-	printActions(b, r)
-	printFixes(b, r)
+	printTimelineDetails(b, r)
 	printPhases(b, r)
 	printClientErrors(b, r.ClientErrors)
 	printTestbed(b, r)

@@ -48,7 +48,9 @@ func TestTimelineHeadingNamesTheKindsOfEntry(t *testing.T) {
 		"Faults, actions": {Faults: make([]run.Fault, 1), Actions: make([]run.Action, 1)},
 		"Load changes":    {LoadEntries: make([]run.LoadEntry, 2)},
 	} {
-		if got := timelineHeading(r); got != want {
+		s := shortReport{printer: Terminal{}.newPrinter(), result: r}
+		s.printTimeline()
+		if got, _, _ := strings.Cut(s.String(), "\n"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -10,7 +10,7 @@
     <error message="no final read of 1 keys with acknowledged writes: [k4]" type="unknown"></error>
   </testcase>
   <testcase classname="brownout.slow-leader-disk" name="fault: f1 disk.delay">
-    <error message="not measured, not healed. the meter saw no fsync" type="dose">requested add 20ms, op fsync&#xA;measured n 487, p50 20.1ms</error>
+    <error message="at 13s for 15s: not measured: the meter saw no fsync" type="dose">not measured, not healed; latency recovery time: 1.3s&#xA;the meter saw no fsync&#xA;requested add 20ms, op fsync&#xA;measured n 487, p50 20.1ms; provider fuse&#xA;role moved: n4 became leader at 20.1s</error>
   </testcase>
   <testcase classname="brownout.slow-leader-disk" name="verdict">
     <error message="testbed starved: 300 of 2000 due operations were never sent (limit 0.1 %)" type="inconclusive"></error>
