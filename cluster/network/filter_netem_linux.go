@@ -73,10 +73,9 @@ func (s *Switch) configureFilterNetems(pair [2]int, slots filterSlots) (map[uint
 		if imp, used := classes[set]; used && imp != e.imp {
 			n := netemParams(imp, s.cfg.MTU)
 			n.Seed = s.cfg.Seed + uint64(pair[0])<<32 + uint64(set)<<16 + uint64(pair[1]) + 1
-			if err := s.netem.conn.Set(e.index, n); err != nil {
+			if err := e.set(s.netem.conn, n); err != nil {
 				return nil, err
 			}
-			e.params = n
 		}
 		e.imp = classes[set]
 	}

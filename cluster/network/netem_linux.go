@@ -31,6 +31,42 @@ type netemDevice struct {
 	index  int             // interface index of the device
 	imp    wire.Impairment // the active impairment
 	params qdisc.Netem     // what the kernel was given for imp
+	// earlierDrops is the qdisc's count of drops when its rate limit was set.
+	earlierDrops int
+}
+
+// set gives the device's qdisc new parameters. The count of drops goes on while the rate limit stays.
+func (d *netemDevice) set(conn *qdisc.Conn, n qdisc.Netem) (err error) {
+	keepsLimit := d.dropsOnlyAtLimit() && d.params.BytesPerSec == n.BytesPerSec
+	if err = conn.Set(d.index, n); err != nil {
+		return err
+	}
+
+	d.params = n
+	if !keepsLimit {
+		d.earlierDrops, err = conn.Drops(d.index)
+	}
+	return err
+}
+
+// dropsOnlyAtLimit reports whether the device has a rate limit and no loss. netem has one count for both.
+func (d *netemDevice) dropsOnlyAtLimit() bool {
+	return d.imp.RateBitsPerSec > 0 && d.imp.Loss == 0 && d.imp.GE == wire.GE{}
+}
+
+// countQueueDrops returns the packets that the pair's rate limits have dropped since they were set.
+func (s *Switch) countQueueDrops(pair [2]int) (sum int, err error) {
+	for _, d := range s.activeNetems(pair) {
+		if !d.dropsOnlyAtLimit() {
+			continue
+		}
+		drops, err := s.netem.conn.Drops(d.index)
+		if err != nil {
+			return 0, err
+		}
+		sum += drops - d.earlierDrops
+	}
+	return sum, nil
 }
 
 var errNetemAndEmulator = errors.New(
@@ -152,10 +188,9 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	n := netemParams(imp, s.cfg.MTU)
 	n.Seed = s.cfg.Seed + uint64(src)<<32 + uint64(dst) + 1
 	if imp != healthy {
-		if err := s.netem.conn.Set(p.index, n); err != nil {
+		if err := p.set(s.netem.conn, n); err != nil {
 			return err
 		}
-		p.params = n
 	}
 	p.imp = imp
 	defer func() {
@@ -261,12 +296,8 @@ func netemParams(imp wire.Impairment, mtu int) qdisc.Netem {
 		n.BytesPerSec = uint64(imp.RateBitsPerSec+7) / 8
 		// netem's limit counts packets. Allow as many full frames as fit into the queue, plus those in flight.
 		frame := int64(mtu + 14)
-		queue := imp.QueueBytes
-		if queue == 0 {
-			queue = max(24<<10, imp.RateBitsPerSec/80)
-		}
 		bytesInFlight := imp.Delay.Seconds() * float64(n.BytesPerSec)
-		n.Limit = uint32(min(max(1, (queue+int64(bytesInFlight))/frame), maxNetemPackets))
+		n.Limit = uint32(min(max(1, (imp.QueueCapacity()+int64(bytesInFlight))/frame), maxNetemPackets))
 	}
 	return n
 }

@@ -103,7 +103,7 @@ func (s *Switch) checkSettings(pair [2]int) error {
 }
 
 // Enforced reads back the impairment of the packets from port src to port dst that a filter selects. The zero filter
-// stands for the impairment of the whole link. Only the link emulator fills in the other fields of the result. A
+// stands for the impairment of the whole link. netem adds only the drops of its queue to the result. A
 // [*TamperedError] means that another process changed the kernel's settings.
 func (s *Switch) Enforced(ctx context.Context, src, dst int, filter wire.Filter) (wire.Tally, error) {
 	s.mu.Lock()
@@ -132,7 +132,8 @@ func (s *Switch) Enforced(ctx context.Context, src, dst int, filter wire.Filter)
 		}
 		inKernel = append(inKernel, slot.imp)
 	}
-	return wire.Tally{Impairment: wire.Compose(inKernel...)}, nil
+	dropped, err := s.countQueueDrops(pair)
+	return wire.Tally{Impairment: wire.Compose(inKernel...), QueueDropped: dropped}, err
 }
 
 // checkPrograms returns a [*TamperedError] unless the device has exactly the eBPF programs in want.

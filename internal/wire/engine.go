@@ -303,13 +303,15 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 		ahead = own // A node's packet within a train would make the link seem slower than it is.
 	}
 
+	tally := p.tally.of(class)
 	due := arrival
 	isBacklogged := own.busyUntil-arrival >= minBacklog
 	if imp.RateBitsPerSec > 0 {
 		start := max(arrival, ahead.busyUntil, own.busyUntil)
 		backlog := int64(float64(start-arrival) * float64(imp.RateBitsPerSec) / 8e9)
-		if backlog+size > imp.queueCapacity() {
+		if backlog+size > imp.QueueCapacity() {
 			p.QueueDropped++
+			tally.QueueDropped++
 			e.pool.put(b)
 			return
 		}
@@ -319,8 +321,10 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 		}
 	}
 
-	tally := p.tally.of(class)
 	tally.Admitted++
+	if due-arrival >= MinHold {
+		tally.Held++
+	}
 	dequeueTime := due
 	due += p.nextDelay(own)
 	if p.trueWithProbability(imp.Reorder) {

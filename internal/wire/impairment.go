@@ -166,8 +166,8 @@ func (i Impairment) parseTrace() (out []time.Duration, err error) {
 	return out, nil
 }
 
-// queueCapacity returns the size of the rate limit's queue in bytes.
-func (i Impairment) queueCapacity() int64 {
+// QueueCapacity returns the size of the rate limit's queue in bytes.
+func (i Impairment) QueueCapacity() int64 {
 	if i.QueueBytes > 0 {
 		return i.QueueBytes
 	}

@@ -9,20 +9,26 @@ import (
 // minBacklog is the wait at a rate limit from which a frame counts as backlogged. It is far above the timing error.
 const minBacklog = 10 * time.Millisecond
 
+// MinHold is the time at a rate limit, in its queue or on the link, from which a packet counts as held back. It is about
+// the latency of a fast store.
+const MinHold = 500 * time.Microsecond
+
 // A Tally is what one stage of a link has done to packets since its impairment was set. It leaves out brownout's
 // probes. Its times are measured when a packet leaves.
 type Tally struct {
 	Impairment Impairment    `json:"impairment,omitzero"`
 	Since      time.Duration `json:"since_ns"` // when the impairment was set, on the engine's clock
 
-	Packets    int   `json:"packets"` // packets that arrived
-	Bytes      int64 `json:"bytes"`
-	Lost       int   `json:"lost"` // by loss or partition, not by a full queue
-	Duplicated int   `json:"duplicated"`
-	Admitted   int   `json:"admitted"` // packets and duplicates that found room in the queue
-	Reordered  int   `json:"reordered"`
-	Corrupted  int   `json:"corrupted"`
-	Sent       int   `json:"sent"`
+	Packets      int   `json:"packets"` // packets that arrived
+	Bytes        int64 `json:"bytes"`
+	Lost         int   `json:"lost"` // by loss or partition, not by a full queue
+	Duplicated   int   `json:"duplicated"`
+	Admitted     int   `json:"admitted"` // packets and duplicates that found room in the queue
+	Reordered    int   `json:"reordered"`
+	Corrupted    int   `json:"corrupted"`
+	Sent         int   `json:"sent"`
+	Held         int   `json:"held"` // packets that the rate limit held back for at least [MinHold]
+	QueueDropped int   `json:"queue_dropped"`
 
 	// Delays is a sample of the times from the end of the rate limit's queue until a packet was sent.
 	Delays []time.Duration `json:"delays_ns,omitempty"`

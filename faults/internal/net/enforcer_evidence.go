@@ -22,6 +22,8 @@ const (
 	minBacklogTime       = 500 * time.Millisecond
 	backlogRateTolerance = 0.3
 	rateTolerance        = 0.05
+	// minHeldFraction is the share of a link's packets that a limit must hold back to count as reached.
+	minHeldFraction = 0.02
 
 	// maxLeakedFraction allows for the packets that the switch has seen, but not yet dropped, when it is read.
 	maxLeakedFraction = 0.25
@@ -195,16 +197,26 @@ func describeDelays(values map[string]any, added []time.Duration, n int, request
 func (s packetEvidence) checkRates(f *fault.Findings, values map[string]any) string {
 	limit := float64(s.Requested.RateBitsPerSec)
 	var atLimit wire.Transfer // the backlogs behind this fault's limit
+	dropped := 0
 	for _, l := range s.Links {
 		var backlog wire.Transfer
+		var held proportion
+		droppedHere := 0
 		for _, t := range l.Tallies {
 			if why := t.rateDeviation(); why != "" {
 				f.Mismatch("%s: %s", l.Link, why)
 			}
 			if isLowestLimit := t.Impairment.RateBitsPerSec != t.Others.RateBitsPerSec; isLowestLimit {
 				backlog.Add(t.Backlogged)
+				held.add(l.heldPackets(t))
+				droppedHere += t.QueueDropped
 			}
 		}
+		if droppedHere > 0 && l.fitsIntoQueue(s.Requested) {
+			f.Mismatch("%s: netem dropped %s below the limit, since its queue counts packets, even delayed ones; "+
+				"use provider: wire", l.Link, quantity.Plural(droppedHere, "packet"))
+		}
+		dropped += droppedHere
 
 		atLimit.Add(backlog)
 		f.RecordUsage(fault.Usage{
@@ -212,10 +224,11 @@ func (s packetEvidence) checkRates(f *fault.Findings, values map[string]any) str
 			Used:      l.Offered.BitsPerSec(),
 			Limit:     limit,
 			Format:    fault.FormatBitRate,
-			IsReached: l.reaches(limit, s.FollowsTrace) || backlog.Time >= minBacklogTime,
+			IsReached: droppedHere > 0 || held.fraction() >= minHeldFraction || backlog.Time >= minBacklogTime,
 		})
 	}
 
+	values["queue_dropped_n"] = dropped
 	values["bits_per_s"], values["asked_bits_per_s"] = limit, limit
 	if s.FollowsTrace {
 		values["steps"], values["steps_off"] = s.countTraceSteps()
@@ -224,12 +237,16 @@ func (s packetEvidence) checkRates(f *fault.Findings, values map[string]any) str
 	if busiest := s.busiestDeliveryRate(); busiest > 0 && s.Target.Filter.Protocol != wire.UDP {
 		values["tcp_bits_per_s"] = busiest
 	}
+	drops := ""
+	if dropped > 0 {
+		drops = "; its queue dropped " + quantity.Plural(dropped, "packet")
+	}
 	if atLimit.Time < minBacklogTime {
-		return s.describeReadBack(values, "bandwidth "+fault.FormatBitRate(limit))
+		return s.describeReadBack(values, "bandwidth "+fault.FormatBitRate(limit)) + drops
 	}
 	values["bits_per_s"], values["n"] = atLimit.BitsPerSec(), s.countPackets()
 	return fmt.Sprintf("bandwidth %s (requested %s); %s of backlog on %s", fault.FormatBitRate(atLimit.BitsPerSec()),
-		fault.FormatBitRate(limit), fault.FormatDuration(atLimit.Time), s.describeLinks())
+		fault.FormatBitRate(limit), fault.FormatDuration(atLimit.Time), s.describeLinks()) + drops
 }
 
 // countTraceSteps counts the steps of a bandwidth trace in which a link sent packets, and those with a wrong rate.
@@ -257,14 +274,26 @@ func (s packetEvidence) busiestDeliveryRate() (bitsPerSec float64) {
 	return bitsPerSec
 }
 
-// reaches reports whether the link's peak load was at a limit, or at the lowest step of a trace.
-func (e *linkEvidence) reaches(limit float64, followsTrace bool) bool {
-	for _, t := range e.Tallies {
-		if followsTrace && t.Packets > 0 {
-			limit = min(limit, float64(t.Impairment.RateBitsPerSec))
-		}
+// heldPackets returns how many packets a limit held back. netem does not count that, so all of them are if the load was
+// at the limit, or if the average packet takes that long to send.
+func (e *linkEvidence) heldPackets(t linkTally) proportion {
+	if e.isEmulated() {
+		return proportion{t.Held, t.Admitted}
 	}
-	return e.PeakBitsPerSec >= limit*(1-rateTolerance)
+
+	limit := float64(t.Impairment.RateBitsPerSec)
+	packets := e.SinceInjection.Seen
+	sendingTime := float64(8*e.Offered.Bytes) / limit
+	if e.PeakBitsPerSec >= limit*(1-rateTolerance) || sendingTime >= float64(packets)*wire.MinHold.Seconds() {
+		return proportion{packets, packets}
+	}
+	return proportion{0, packets}
+}
+
+// fitsIntoQueue reports whether netem's load was too light to fill a queue of the requested size, even in one burst.
+func (e *linkEvidence) fitsIntoQueue(requested wire.Impairment) bool {
+	largestBurst := e.PeakBitsPerSec / 8 * 2 * usageInterval.Seconds() // it may lie in two intervals
+	return !e.isEmulated() && largestBurst < float64(requested.QueueCapacity())
 }
 
 // rateDeviation describes how the packets contradict the tally's limit, or returns "".

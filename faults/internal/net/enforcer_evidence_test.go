@@ -78,17 +78,39 @@ func TestPacketFaultNeedsItsSettingOnItsLinksOnly(t *testing.T) {
 	})
 }
 
-func TestBandwidthLimitIsReachedByTheOfferedLoad(t *testing.T) {
-	limit := wire.Impairment{RateBitsPerSec: 1e6}
-	every := func(gap time.Duration, otherLimit int64) packetEvidence {
-		return emulate(effectLimited, limit, limit, wire.Impairment{RateBitsPerSec: otherLimit}, 200, gap)
+func TestBandwidthLimitIsReachedIfPacketsWaitOrAreDropped(t *testing.T) {
+	// Each packet has 8000 bits.
+	wired := func(limit, otherLimit int64, gap time.Duration) packetEvidence {
+		requested := wire.Impairment{RateBitsPerSec: limit}
+		return emulate(effectLimited, requested, requested, wire.Impairment{RateBitsPerSec: otherLimit}, 200, gap)
 	}
-	half := map[string]any{run.LimitReachedKey: false, run.LimitUsageKey: "n1>n2 used 500 kbit/s of 1 Mbit/s"}
+	netem := func(limit int64, gap time.Duration, dropped int) packetEvidence {
+		s := wired(limit, 0, gap)
+		s.Links[0].Tallies = []linkTally{{Tally: wire.Tally{Impairment: s.Requested, QueueDropped: dropped}}}
+		s.Links[0].SinceInjection.Seen = 200
+		return s
+	}
+	reached := yes("").with(map[string]any{run.LimitReachedKey: true})
+	unreached := yes("").with(map[string]any{run.LimitReachedKey: false, run.LimitUsageKey: "n1>n2 used 500 kbit/s of 17 Mbit/s"})
+
 	checkRows(t, judgePackets, nil, []row[packetEvidence]{
-		{"at the limit", every(8*ms, 0), yes("").with(map[string]any{run.LimitReachedKey: true})},
-		{"below it", every(16*ms, 0), yes("").with(half)},
-		{"behind a lower one", every(16*ms, 100e3), yes("").with(half)},
+		{"each packet takes 500µs", wired(16e6, 0, 16*ms), reached},
+		{"each packet takes less", wired(17e6, 0, 16*ms), unreached},
+		{"a short burst", wired(100e6, 0, 1), reached},
+		{"behind a lower limit", wired(17e6, 100e3, 16*ms), unreached},
+		{"a full queue", wired(1e6, 0, ms), yes("its queue dropped 1")},
+
+		{"netem: each packet takes 500µs", netem(16e6, 16*ms, 0), reached},
+		{"netem: each packet takes less", netem(17e6, 16*ms, 0), unreached},
+		{"netem: at the limit", netem(17e6, 450*time.Microsecond, 0), reached},
+		{"netem: drops in a burst", netem(17e6, ms, 3).withQueue(100e3), yes("its queue dropped 3 packets").with(map[string]any{run.LimitReachedKey: true})},
+		{"netem: drops far below the limit", netem(17e6, 16*ms, 3), no("netem dropped 3 packets below the limit")},
 	})
+}
+
+func (s packetEvidence) withQueue(bytes int64) packetEvidence {
+	s.Requested.QueueBytes = bytes
+	return s
 }
 
 func TestPacketFaultsReportWhatTheEnforcerCounted(t *testing.T) {

@@ -79,10 +79,35 @@ func (c *Conn) Compare(index int, n Netem) (difference string, err error) {
 // Get reads a device's root qdisc, or returns os.ErrNotExist if it is not netem. seeded reports whether the kernel
 // supports a random seed.
 func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
+	attrs, err := c.readNetem(index)
+	if err != nil {
+		return n, false, err
+	}
+	return decodeOptions(attrs[nl.TCA_OPTIONS])
+}
+
+// Drops returns how many packets a device's netem has dropped, as a loss or because its queue was full.
+func (c *Conn) Drops(index int) (int, error) {
+	const offset = 12 // of the drops in struct tc_stats
+	attrs, err := c.readNetem(index)
+	if err != nil {
+		return 0, err
+	}
+
+	stats := attrs[nl.TCA_STATS]
+	if len(stats) < offset+4 {
+		return 0, fmt.Errorf("read netem of link %d: the kernel sent no statistics", index)
+	}
+	return int(nativeEndian.Uint32(stats[offset:])), nil
+}
+
+// readNetem returns the attributes of a device's root qdisc by their type, or os.ErrNotExist if it is not netem.
+func (c *Conn) readNetem(index int) (map[uint16][]byte, error) {
 	msgs, err := c.newRequest(unix.RTM_GETQDISC, unix.NLM_F_DUMP, index).Execute(unix.NETLINK_ROUTE, unix.RTM_NEWQDISC)
 	if err != nil {
-		return n, false, fmt.Errorf("read netem of link %d: %w", index, err)
+		return nil, fmt.Errorf("read netem of link %d: %w", index, err)
 	}
+
 	for _, m := range msgs {
 		msg := nl.DeserializeTcMsg(m)
 		if int(msg.Ifindex) != index || msg.Parent != netlink.HANDLE_ROOT {
@@ -90,23 +115,18 @@ func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 		}
 		attrs, err := nl.ParseRouteAttr(m[msg.Len():])
 		if err != nil {
-			return n, false, fmt.Errorf("read netem of link %d: %w", index, err)
+			return nil, fmt.Errorf("read netem of link %d: %w", index, err)
 		}
-		kind := ""
-		opts := []byte(nil)
+
+		byType := map[uint16][]byte{}
 		for _, a := range attrs {
-			switch a.Attr.Type &^ attrNestedFlag {
-			case nl.TCA_KIND:
-				kind = nl.BytesToString(a.Value)
-			case nl.TCA_OPTIONS:
-				opts = a.Value
-			}
+			byType[a.Attr.Type&^attrNestedFlag] = a.Value
 		}
-		if kind == "netem" {
-			return decodeOptions(opts)
+		if kind := byType[nl.TCA_KIND]; kind != nil && nl.BytesToString(kind) == "netem" {
+			return byType, nil
 		}
 	}
-	return n, false, fmt.Errorf("read netem of link %d: %w", index, os.ErrNotExist)
+	return nil, fmt.Errorf("read netem of link %d: %w", index, os.ErrNotExist)
 }
 
 // Probe checks for sch_netem on the loopback of a private namespace, and reports whether it supports a seed.

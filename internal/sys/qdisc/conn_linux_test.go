@@ -122,6 +122,12 @@ func TestPacketsAreLostAndDuplicatedAtConfiguredRates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			dropsBefore, _ := c.Drops(index)
+			defer func() {
+				if drops, err := c.Drops(index); err != nil || (tt.share == 0 && drops-dropsBefore != n) {
+					t.Errorf("the drops rose from %d to %d: %v", dropsBefore, drops, err)
+				}
+			}()
 			for range n {
 				if _, err := conn.Write(make([]byte, 64)); err != nil {
 					t.Fatal(err)
