@@ -155,6 +155,13 @@ func (r *Remote) AddEntry(ctx context.Context, f plan.Fault, entry string) (stri
 	return r.add(ctx, f)
 }
 
+// ReportRefusal tells the steered run of this process, if there is one, that a request for a fault was invalid.
+func ReportRefusal(ctx context.Context, reason error) {
+	if url := os.Getenv(ControlVariable); url != "" {
+		_, _ = (&Remote{controlURL: url}).call(ctx, request{Verb: "add", Refusal: reason.Error()}) // it returns reason
+	}
+}
+
 func (r *Remote) add(ctx context.Context, fault any) (string, error) {
 	encoded, err := json.Marshal(fault)
 	if err != nil {

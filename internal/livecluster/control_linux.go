@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -43,6 +44,9 @@ func (s *Server) handleControl(ctx context.Context, req request) (reply, error) 
 	case "list":
 		return reply{Faults: s.activeFaults()}, nil
 	case "add":
+		if req.Refusal != "" {
+			return reply{}, errors.New(req.Refusal)
+		}
 		id, err := s.addFault(entryText(req.Fault))
 		if err != nil || !req.Wait {
 			return reply{ID: id}, err

@@ -29,6 +29,8 @@ type request struct {
 	// [plan.Fault] instead.
 	Fault  json.RawMessage `json:"fault,omitempty"`
 	Action json.RawMessage `json:"action,omitempty"`
+	// Refusal replaces Fault if the client has refused the fault itself. The run must know that it did not happen.
+	Refusal string `json:"refusal,omitempty"`
 	// ID is the id or name of a fault, or the name of the node to enter.
 	ID string `json:"id,omitempty"`
 	// Wait makes an add request also wait for the fault's verification.

@@ -123,14 +123,38 @@ func (l Load) Kinds() (kinds []string) {
 
 // Requested returns the number of operations that an open-loop load requests between two times. The load must have been
 // converted with [Load.Calibrated].
-func (l Load) Requested(from, to time.Duration) (ops float64) {
+func (l Load) Requested(from, to time.Duration) float64 { return l.RequestedOf("", from, to) }
+
+// RequestedOf is like [Load.Requested] for one kind of operation, or for all if kind is "".
+func (l Load) RequestedOf(kind string, from, to time.Duration) (ops float64) {
 	for s := l.Schedule(from); ; {
 		slot := s.Next()
 		if slot.Start >= to {
 			return ops
 		}
-		ops += slot.Rate * (min(slot.End, to) - slot.Start).Seconds()
+		ops += slot.Rate * (min(slot.End, to) - slot.Start).Seconds() * l.ShareOf(kind, slot)
 	}
+}
+
+// ShareOf returns the fraction of a slot's operations that are of a kind. It is 1 if kind is "".
+func (l Load) ShareOf(kind string, slot Slot) (share float64) {
+	if kind == "" {
+		return 1
+	}
+
+	shareIn := func(mix []Share) float64 {
+		if i := slices.IndexFunc(mix, func(s Share) bool { return s.Kind == kind }); i >= 0 {
+			return mix[i].P
+		}
+		return 0
+	}
+	share = shareIn(l.Mix)
+	for _, layer := range slot.Layers {
+		if layer.Mix != nil {
+			share += layer.Severity * (shareIn(layer.Mix) - share)
+		}
+	}
+	return share
 }
 
 // slotLength is the longest time for which a [Slot] holds the requested load constant.

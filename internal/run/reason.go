@@ -70,6 +70,7 @@ const (
 	ReplyUnreadable        Reason = "unreadable_reply"    // a built-in client cannot represent a reply of the store
 	CheckNotRun            Reason = "check_not_run"       // a check command could not start, or timed out
 	CheckMissed            Reason = "check_missed"        // a check on the [Checklist] could not be made
+	LoadUnmeasured         Reason = "load_unmeasured"     // the clients' link does not show the load tool's requests
 	NoPercentiles          Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
 	ExpectationUnsupported Reason = "not_understood"      // an expectation was written for another version of brownout
 )
@@ -92,7 +93,7 @@ func Reasons() []Reason {
 		CheckMissed,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
-		LoginRefused, FileLimit, HostPolicy, DelayExceeded, FsyncInterrupted,
+		LoginRefused, FileLimit, HostPolicy, DelayExceeded, FsyncInterrupted, LoadUnmeasured,
 		RequestFailing, FunctionTooHot, DataRace,
 	}
 }

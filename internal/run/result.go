@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"unicode/utf8"
@@ -223,10 +224,16 @@ type Ops struct {
 	// Dropped counts the operations in Fail that a load tool never sent. In Response, they are slower than the timeout
 	// and than all other operations, so a percentile that equals Response.Max is only a lower bound.
 	Dropped int64 `json:"dropped,omitempty"`
-	// NotMeasured is set if no summary of the load tool lies wholly in the interval. The counts, the rate and the mean
-	// are then unknown.
+	// NotMeasured is set if no summary of the load tool lies wholly in the interval, or if the clients' link did not show
+	// the tool's requests. The counts, the rate and the mean are then unknown.
 	NotMeasured bool `json:"not_measured,omitempty"`
+
+	// AdjustedRate is Rate without the chance of an open loop's arrivals. It is set only for all kinds together.
+	AdjustedRate float64 `json:"adjusted_rate_per_s,omitempty"`
 }
+
+// Throughput returns the rate by which to compare periods.
+func (o Ops) Throughput() float64 { return cmp.Or(o.AdjustedRate, o.Rate) }
 
 // All returns the number of operations.
 func (o Ops) All() int64 { return o.OK + o.Aborts + o.Fail + o.Unknown }

@@ -1,5 +1,7 @@
 package run
 
+import "fmt"
+
 // LoadLogFile is the name of the file that holds the output of the load tool, or of the load generator and its client
 // programs.
 const LoadLogFile = "load.log"
@@ -71,6 +73,31 @@ type Tool struct {
 
 	// Exit says how a tool ended that steered the run. It is nil for other tools, and after an interrupt.
 	Exit *CheckData `json:"exit,omitempty"`
+}
+
+// MaxDroppedPacketShare is the share of the packets that the capture on the clients' link may miss.
+const MaxDroppedPacketShare = 0.001
+
+// UnreliableLatency returns why the times of the tool's requests are known to be wrong, or "". t may be nil.
+func (t *Tool) UnreliableLatency() string {
+	switch {
+	case t == nil:
+		return ""
+	case t.Multiplexed:
+		return "the load tool speaks HTTP/2, whose replies cannot be matched to requests on the clients' link"
+	case float64(t.Dropped) > MaxDroppedPacketShare*float64(t.Packets+t.Dropped):
+		return fmt.Sprintf("the capture on the clients' link dropped %d of %d packets, so requests are missing",
+			t.Dropped, t.Packets+t.Dropped)
+	}
+	return ""
+}
+
+// UnreliableCounts is like [Tool.UnreliableLatency] for the numbers of requests and errors.
+func (t *Tool) UnreliableCounts() string {
+	if t == nil || t.Source != FromLink {
+		return ""
+	}
+	return t.UnreliableLatency()
 }
 
 // CheckData is the data of a [CheckRan] event.

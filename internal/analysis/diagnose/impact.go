@@ -42,6 +42,7 @@ type clientStats struct {
 	offered    float64        // operations that were due, per second
 	throughput float64        // successful operations per second; NaN if a load tool has no whole summary in the span
 	anyDropped bool           // a load tool dropped requests
+	adjusted   float64        // throughput without the chance of an open loop's arrivals; 0 if that does not apply
 }
 
 // A clientValue is the value of a client metric. It is NaN if there were too few operations.
@@ -54,7 +55,12 @@ type clientValue struct {
 const minMedianOps, minQuantileOps = 5, 20
 
 func (o *Observations) clientStatsIn(s run.Span) clientStats {
-	return measureClients(opstats.Load{Ops: o.scanOps}, s)
+	m := measureClients(opstats.Load{Ops: o.scanOps}, s)
+	if o.plannedRate > 0 && !math.IsNaN(m.throughput) {
+		count := func(rate float64) int64 { return int64(math.Round(rate * s.Seconds())) }
+		m.adjusted = m.throughput * opstats.ArrivalFactor(o.plannedRate*s.Seconds(), count(m.offered), count(m.throughput))
+	}
+	return m
 }
 
 // measureClients returns the metrics of a load in s. Only a get counts as a read; see [packedOp.unpack].
@@ -121,7 +127,9 @@ var (
 	meanMetric       = clientMetric{"mean", "ns", func(m clientStats) clientValue { return m.mean }, lateFactor}
 )
 
-func throughputOf(m clientStats) clientValue { return clientValue{value: m.throughput} }
+func throughputOf(m clientStats) clientValue {
+	return clientValue{value: cmp.Or(m.adjusted, m.throughput)}
+}
 
 // requestMetrics are the metrics of a load whose requests are not known to be reads or writes.
 var requestMetrics = []clientMetric{

@@ -37,6 +37,7 @@ type Observations struct {
 	loadEndTime int64 // time of the LoadEnded event, or of the last event if there is none
 	resolution  int64 // minimum distance between kept samples in ns; see [series]
 	blackbox    bool
+	plannedRate float64 // of an open loop, per second; otherwise 0
 
 	// A [LiveBuffer] has dropped the data before recentStart, except in keptBaselines.
 	recentStart   int64
@@ -183,6 +184,10 @@ func (o *Observations) readEvents(fsys fs.FS) error {
 		if e.Type == run.LoadEnded || !ended {
 			o.loadEndTime = max(o.loadEndTime, e.T)
 			ended = e.Type == run.LoadEnded
+		}
+		if e.Type == run.LoadStarted {
+			started, _ := run.Unpack[run.LoadStartData](e) // the event was validated when it was read
+			o.plannedRate = started.RatePerS
 		}
 		if e.Type == run.NonReplica {
 			o.nonReplicaGroups[e.Node] = e.Group

@@ -34,7 +34,7 @@ func (e *evaluation) evalCondition() {
 		return
 	}
 
-	m := e.expr.Measure(e.source, samplePolicy)
+	m := e.expr.Measure(e.source, samplePolicy).AtPlannedLoad()
 	e.result.Refused = m.Refused
 	switch {
 	case e.wereMostRefused(m):
@@ -102,7 +102,7 @@ func (e *evaluation) measureReference() metric.Measurement {
 	}
 	lenient := samplePolicy
 	lenient.MinDueOps = 0 // The reference may be a fault phase, in which few operations may have been scheduled.
-	m := e.expr.MeasureOver(e.source, lenient, []run.Span{span}, "in "+phase)
+	m := e.expr.MeasureOver(e.source, lenient, []run.Span{span}, "in "+phase).AtPlannedLoad()
 	if m.Reason == run.NoPercentiles {
 		return m
 	}

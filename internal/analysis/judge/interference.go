@@ -55,7 +55,7 @@ func (j *judgement) withBound(
 // estimate measures a query in a period, with and without the losses of a model.
 func (j *judgement) estimate(model *interference.Model, q metric.Query, period []run.Span) interference.Estimate {
 	measured := q.MeasureOver(j.metricSource(), metric.SamplePolicy{}, period, "")
-	return q.Estimate(j.withBound(model, q, period, measured))
+	return q.Estimate(j.withBound(model, q, period, measured).AtPlannedLoad())
 }
 
 // assessHost describes the host's noise.

@@ -76,7 +76,8 @@ type loadEntryTally struct {
 	seconds    []struct{ requested, offered, sent float64 }
 	requested  map[string]float64 // requested operations by kind, and those on the hot key under [hotKeyShareName]
 	observed   map[string]float64
-	due        float64 // number of operations that were due during the entry
+	kinds      []string // of the whole load
+	due        float64  // number of operations that were due during the entry
 }
 
 // secondIndex returns the index in t.seconds of the second that contains at, or -1.
@@ -120,24 +121,20 @@ func (t *loadEntryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*hi
 // addRequestedShares divides ops, the number of operations requested in one [plan.Slot], among the operation kinds and
 // the hot key.
 func (t *loadEntryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops float64) {
-	mixLeft := ops
-	keysLeft := mixLeft
-	for _, l := range slices.Backward(slot.Layers) {
-		for _, m := range l.Mix {
-			t.requested[m.Kind] += mixLeft * l.Severity * m.P
-		}
-		if l.Mix != nil {
-			mixLeft *= 1 - l.Severity
-		}
+	hot := load.Hot
+	for _, l := range slot.Layers {
 		if l.Dist != "" {
-			t.requested[hotKeyShareName] += keysLeft * l.Severity * l.Hot
-			keysLeft *= 1 - l.Severity
+			hot += l.Severity * (l.Hot - hot)
 		}
 	}
-	for _, m := range load.Mix {
-		t.requested[m.Kind] += mixLeft * m.P
+	t.requested[hotKeyShareName] += ops * hot
+
+	if t.kinds == nil {
+		t.kinds = load.Kinds()
 	}
-	t.requested[hotKeyShareName] += keysLeft * load.Hot
+	for _, kind := range t.kinds {
+		t.requested[kind] += ops * load.ShareOf(kind, slot)
+	}
 }
 
 // add counts o if it is the first attempt of an operation. stalls are the load generator's stalls, sorted by time. An

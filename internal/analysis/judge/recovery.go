@@ -28,6 +28,10 @@ func classifyRecovery(rec *record.Record, res *run.Result) {
 	if !hasFaultPhase || !ok || after.End <= after.Start {
 		return
 	}
+	if why := rec.Testbed.Tool.UnreliableCounts(); why != "" {
+		res.Recovery = &run.Recovery{Class: run.RecoveryUnknown, Why: why, Start: after.Start, End: after.End}
+		return
+	}
 	base, hasBaseline := record.FindPhase(res.Phases, "baseline")
 	if !hasBaseline {
 		base = run.Phase{Start: faultPhase.Start, End: firstTimelineEntryStart(res, faultPhase.End)}

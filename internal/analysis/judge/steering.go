@@ -41,7 +41,7 @@ func (j *judgement) findUntestedCluster() findings.Finding {
 	}
 
 	refusals := refusedSteps(rec)
-	if refusals != nil && len(rec.Plan.Faults)+len(rec.Plan.Actions) == 0 {
+	if refusals != nil && len(rec.Plan.Faults) == 0 {
 		return findings.Finding{Reason: run.FaultNotFired, Why: "the run had no fault, because " + refusals[0]}
 	}
 	if rec.FindOp(record.AllTime, func(*history.Op) bool { return true }) == nil {
@@ -99,6 +99,9 @@ func heldTestsPackets(f run.Fault) bool {
 // needs seconds of steady requests, and a test may send only a few.
 func withholdUnfoundedNoSlowdown(rec *record.Record, res *run.Result) {
 	const maxRatio, minRequests = 2, 20
+	if why := rec.Testbed.Tool.UnreliableLatency(); why != "" {
+		res.Diagnosis = run.Diagnosis{Answer: run.NotChecked, Suspects: []run.Suspect{}, Text: "not checked: " + why}
+	}
 	if !rec.Plan.Load.IsSteered() || res.Diagnosis.Answer != run.AnswerNoSlowdown || len(res.Phases) == 0 {
 		return
 	}

@@ -37,7 +37,10 @@ func (j *judgement) findPauseOfTest(p record.Expectation, v run.Verdict) finding
 			Reason: run.TooLittleData,
 			Why:    "the test paused its requests, which lowers the throughput",
 		}
-	case p.Metric.Name == metric.TimeToRecover && pauseFavoursVerdict:
+	case (p.Metric.Name == metric.TimeToRecover || p.Metric.Name == metric.Downtime) && pauseFavoursVerdict:
+		if p.Metric.Name == metric.Downtime {
+			periods = []run.Span{p.Measure(j.metricSource(), metric.SamplePolicy{}).Outage}
+		}
 		isLate := func(afterHeal run.Span) bool {
 			afterHeal.Start += int64(p.Threshold())
 			return j.hasTroubledRequest(afterHeal)

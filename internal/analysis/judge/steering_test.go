@@ -43,7 +43,7 @@ func TestExitOfASteeringTestJoinsTheVerdict(t *testing.T) {
 		{"no request", passed, edits{verified, noRequest}, run.ToolBroken, "sent no request", ""},
 		{"only refusals", passed, edits{refusal, refusal}, run.FaultNotFired, "had no fault", "refused"},
 		{"a refusal and a fault", passed, edits{refusal, planned}, run.AllChecksPassed, "", "refused"},
-		{"a refusal and an action", passed, edits{refusal, acted}, run.AllChecksPassed, "", "refused"},
+		{"a refusal and an action", passed, edits{refusal, acted}, run.FaultNotFired, "had no fault", "refused"},
 		{"a refusal and both", passed, edits{refusal, planned, acted}, run.AllChecksPassed, "", "refused"},
 		{
 			"no request during the fault", passed,

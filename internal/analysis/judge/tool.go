@@ -123,16 +123,15 @@ func (j *judgement) assessTool() {
 			quantity.TimeOffset(early[0].At),
 			findings.OutputTail(run.Lines(early[0].Output)))
 	}
-	if float64(t.Dropped) > progress.MaxCaptureDropShare*float64(t.Packets+t.Dropped) {
-		res.Load.Verdict = loadStarved
-		res.Load.Why = fmt.Sprintf("the capture on the clients' link dropped %d of %d packets, so requests are missing",
-			t.Dropped, t.Packets+t.Dropped)
-	}
-	if t.Multiplexed && rec.Plan.Load.IsSteered() {
-		warn("the test speaks HTTP/2, so the counts and latencies below are not those of its calls; time them in the test")
-	} else if t.Multiplexed {
-		warn("the load tool speaks HTTP/2, whose replies cannot be matched to requests on the link; " +
-			"take latency from its output (workload.output)")
+	if why := t.UnreliableLatency(); why != "" {
+		if !t.Multiplexed {
+			res.Load.Verdict, res.Load.Why = loadStarved, why
+		}
+		remedy := "let it print its requests (workload.output)"
+		if rec.Plan.Load.IsSteered() {
+			remedy = "time the calls in the test"
+		}
+		warn("latency is not measured: %s; %s", why, remedy)
 	}
 	if planned.Output.Expected() && t.Source == run.FromLink && rec.Plan.Load.Turns == nil && rec.Testbed.Tool != nil {
 		needs := ""

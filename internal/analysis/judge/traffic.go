@@ -6,6 +6,7 @@ import (
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/traffic"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
@@ -58,15 +59,29 @@ func assessLinkTraffic(rec *record.Record, faults []run.Fault) {
 }
 
 // metNoTraffic reports whether a verified fault was only on unused links. Replicas of a working cluster may have
-// nothing to say to each other, and brownout's own clients may send to any node that serves them.
+// nothing to say to each other. The counters cannot tell brownout's load from its probes, so the history must.
 func metNoTraffic(rec *record.Record, f run.Fault, splits []traffic.Split) bool {
 	g := traffic.Graph{Target: rec.Plan.Target, Nodes: rec.Nodes}
 	mayBeIdle := func(l run.Link) bool {
 		isSplit := slices.ContainsFunc(splits, func(s traffic.Split) bool { return s.Separates(l) })
-		return (g.IsBetweenReplicas(l) && !isSplit) || (rec.Plan.Load.Tool == nil && l.Touches(selector.Client))
+		return (g.IsBetweenReplicas(l) && !isSplit) || (l.Touches(selector.Client) && carriesOwnLoad(rec, l))
 	}
 	wasUnused := f.Bit == run.EffectVerified && f.Measured[run.LinksUsedKey] == false
 	return wasUnused && !slices.ContainsFunc(f.Site().Links, mayBeIdle)
+}
+
+// carriesOwnLoad reports whether brownout's own clients sent any of the workload's requests over a link.
+func carriesOwnLoad(rec *record.Record, l run.Link) bool {
+	if rec.Plan.Load.Tool != nil {
+		return false
+	}
+
+	for o := range rec.BackgroundOps.All() {
+		if rec.IsBackgroundKind(string(o.Kind)) && l.Touches(o.Node) {
+			return true
+		}
+	}
+	return rec.FindOp(record.AllTime, func(o *history.Op) bool { return l.Touches(o.Node) }) != nil
 }
 
 func describeLinks(links []run.Link) string {

@@ -76,7 +76,8 @@ func TestFaultOnUnusedLinksIsNoPass(t *testing.T) {
 		{"a used one", "n1>cache", true, run.AllChecksPassed},
 		{"a run from before the count", "n1>cache", nil, run.AllChecksPassed},
 		{"between replicas", "n2>n3 n2>cache", false, run.AllChecksPassed},
-		{"to brownout's clients", "n1>client", false, run.AllChecksPassed},
+		{"to brownout's clients", "n1>client n2>client", false, run.AllChecksPassed},
+		{"to a node that the load does not address", "client>n1", false, run.FaultHadNoEffect},
 	} {
 		r := newHealthyRun()
 		r.plan.Expect = r.plan.Expect[:2]

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"brownout/internal/analysis/opstats"
+	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -13,6 +15,18 @@ import (
 // faultEdgeSlack is how far an outage may begin outside the recorded time of its fault. It may begin with the last
 // success before the fault, or with the first request after a short one.
 const faultEdgeSlack = int64(100 * time.Millisecond)
+
+// NewAvailability returns the finder of a load's outages. Each named request is a class of its own, so that one that
+// works does not hide one that is dead.
+func NewAvailability(load *plan.Load, found func(opstats.Class, opstats.Outage)) *opstats.Availability {
+	nounOf := func(kind history.Kind) string {
+		if load.HTTP != nil {
+			return string(kind) + " request"
+		}
+		return ClassNoun(load, kind)
+	}
+	return &opstats.Availability{NounOf: nounOf, Found: found, BacksOff: load.Tool != nil}
+}
 
 // CausesOf returns the indexes of the faults that an outage belongs to. Of those that were active when it began, these
 // are the ones that started last.
@@ -35,7 +49,7 @@ func CausesOf(outage opstats.Outage, faults []run.Span) (causes []int) {
 // measureDowntime returns the longest outage in spans. One that a fault in spans caused counts whole, and any other
 // with the part that lies in them.
 func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string) Measurement {
-	if src.LacksSummary != nil {
+	if src.Outages == nil {
 		return newMeasurementWithoutValue(run.NoPercentiles,
 			"%s is unknown: the load tool prints only a summary of each interval", m.Name)
 	}

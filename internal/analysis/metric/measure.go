@@ -49,6 +49,9 @@ type Measurement struct {
 	Refused    int64 `json:"-"`
 	Requests   int64 `json:"-"`
 
+	// ArrivalFactor is set for a throughput. Value times it is the throughput without the chance of the arrivals.
+	ArrivalFactor float64 `json:"arrival_factor,omitempty"`
+
 	// SetByDropped is set if a percentile falls on the requests that a load tool dropped; see [run.Ops.Dropped].
 	SetByDropped bool `json:"set_by_dropped,omitempty"`
 
@@ -110,6 +113,8 @@ func (q Query) Measure(src Source, policy SamplePolicy) Measurement {
 		return newMeasurementWithoutValue(reason, "%s", why)
 	}
 	switch {
+	case q.unreliableReason(src) != "":
+		return newMeasurementWithoutValue(run.LoadUnmeasured, "%s", q.unreliableReason(src))
 	case q.Name == TimeToRecover:
 		return q.measureRecovery(src)
 	case q.IsSeries() && src.Series == nil:
@@ -143,6 +148,8 @@ func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []run.Span, pe
 	switch {
 	case TotalLength(spans) == 0:
 		return newMeasurementWithoutValue(run.TooLittleData, "the run has no such period (%s)", periodText)
+	case q.unreliableReason(src) != "":
+		return newMeasurementWithoutValue(run.LoadUnmeasured, "%s", q.unreliableReason(src))
 	case q.IsSeries():
 		return q.measureSeries(src, spans, periodText)
 	case q.Op != "" && !q.needsEachLatency() && src.lacksSummary(spans...):
@@ -187,10 +194,35 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.S
 	}
 	n := src.Completed(m.Ops(), spans)
 	rate := opstats.PerSecond(n, length)
-	return Measurement{
-		Value: rate, N: n,
-		Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.ThreeDigits(rate), periodText, n),
+	out := Measurement{Value: rate, N: n, ArrivalFactor: 1}
+	if src.ArrivalFactor != nil {
+		out.ArrivalFactor = src.ArrivalFactor(m.Ops(), spans)
 	}
+
+	out.Text = fmt.Sprintf("%s/s %s (n=%d)", quantity.ThreeDigits(rate), periodText, n)
+	if adjusted := quantity.ThreeDigits(out.AtPlannedLoad().Value); adjusted != quantity.ThreeDigits(rate) {
+		out.Text = fmt.Sprintf("%s/s %s (n=%d, adjusted for random arrivals)", adjusted, periodText, n)
+	}
+	return out
+}
+
+// AtPlannedLoad removes the chance of the arrivals from a throughput. It leaves any other measurement as it is.
+func (m Measurement) AtPlannedLoad() Measurement {
+	m.Value *= cmp.Or(m.ArrivalFactor, 1)
+	m.Interference *= cmp.Or(m.ArrivalFactor, 1)
+	m.ArrivalFactor = 0
+	return m
+}
+
+// unreliableReason returns why a load tool's requests do not show the query's metric, or "".
+func (q Query) unreliableReason(src Source) string {
+	switch {
+	case q.IsSeries() || q.Name == LeaderChanges:
+		return ""
+	case q.IsOutcome() || q.Name == Throughput:
+		return src.Tool.UnreliableCounts()
+	}
+	return src.Tool.UnreliableLatency()
 }
 
 // countOutcomes counts errors, unknown outcomes, fails, aborts or redeliveries.

@@ -69,7 +69,7 @@ func opHint(statistic, text string, known []string) string {
 	return ""
 }
 
-// ClassNoun returns the [opstats.Class.Noun] of a kind of operation.
+// ClassNoun returns "read" or "write" for a kind of operation, or "request" if the load does not tell them apart.
 func ClassNoun(load *plan.Load, kind history.Kind) string {
 	isRead := kind.IsRead()
 	if load.HTTP != nil {

@@ -34,7 +34,11 @@ type Source struct {
 	// Completed returns the number of operations that succeeded within spans, whenever they were due.
 	Completed func(ops Ops, spans []run.Span) int64
 
-	// Outages passes each outage of the run to found, with a name for the requests that had it, such as "writes".
+	// ArrivalFactor returns the [opstats.ArrivalFactor] of the operations in spans. It may be nil.
+	ArrivalFactor func(ops Ops, spans []run.Span) float64
+
+	// Outages passes each outage of the run to found, with a name for the requests that had it, such as "writes". It is
+	// nil if the run has only a load tool's summaries.
 	Outages func(ops Ops, found func(class string, o opstats.Outage))
 
 	// MeasurableTime returns the time within spans that counts toward a rate. If the function is nil, all of the time
@@ -55,6 +59,7 @@ type Source struct {
 	// LacksSummary reports whether spans contain no whole summary of a load tool. It is nil unless the means and counts
 	// come from such summaries.
 	LacksSummary func(spans []run.Span) bool
+	Tool         *run.Tool // the load tool's report, or nil
 	// ToolDropped is set if a load tool dropped any request of the run.
 	ToolDropped bool
 

@@ -45,7 +45,7 @@ var Statistics = []Statistic{
 		"leader_changes", "= 0",
 	},
 	{Downtime, "the longest time in which requests were due and none succeeded, as in a failover. Without an " +
-		"operation, it is the worst of reads and writes", "downtime", "< 3s"},
+		"operation, it is the worst of reads, writes and named requests", "downtime", "< 3s"},
 	{TimeToRecover, "the time from the end of a fault until the clients see about the same performance as in the " +
 		"baseline", "time_to_recover(f1)", "< 1s"},
 	{

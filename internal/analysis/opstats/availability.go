@@ -26,9 +26,9 @@ func NotableOutage(phases []run.Phase) int64 {
 	return length
 }
 
-// A Class is a part of the load that can be unavailable on its own: the reads or the writes of one shard.
+// A Class is a part of the load that can be unavailable on its own, such as the writes of one shard.
 type Class struct {
-	Noun  string // read or write, or request if the load does not tell them apart
+	Noun  string // such as "read", "write", "order request" or "request"
 	Shard int
 }
 
@@ -45,6 +45,8 @@ type Availability struct {
 	NounOf  func(history.Kind) string
 	ShardOf func(key string) int // nil treats the store as one shard
 	Found   func(Class, Outage)
+	// BacksOff is set if the client decides when to try again. Its wait after a failure is then part of the outage.
+	BacksOff bool
 
 	classes map[Class]*classOutages
 	nouns   map[history.Kind]string
@@ -53,7 +55,6 @@ type Availability struct {
 type classOutages struct {
 	OutageFinder
 	count int64
-	due   run.Span // from the first due time to the last
 }
 
 // Add adds an operation. Operations must arrive roughly in the order of their calls.
@@ -66,7 +67,6 @@ func (a *Availability) Add(o *history.Op) {
 
 	c := a.classOf(o)
 	c.count++
-	c.due = hull(c.due, run.Span{Start: o.Due, End: o.Due})
 
 	waiting := run.Span{Start: o.Due, End: max(o.Return, o.Due+1)}
 	succeeded := o.Outcome == history.OK && !o.Aborted()
@@ -77,7 +77,6 @@ func (a *Availability) Add(o *history.Op) {
 
 	const batchSize, maxDisorder = 1 << 17, int64(10 * time.Second)
 	if c.count%batchSize == 0 {
-		c.updateMaxIdle()
 		c.Advance(o.Call - maxDisorder)
 	}
 }
@@ -86,7 +85,6 @@ func (a *Availability) Add(o *history.Op) {
 func (a *Availability) Finish(loadEnd int64) {
 	writesFirst := func(x, y Class) int { return cmp.Or(cmp.Compare(y.Noun, x.Noun), x.Shard-y.Shard) }
 	for _, class := range slices.SortedFunc(maps.Keys(a.classes), writesFirst) {
-		a.classes[class].updateMaxIdle()
 		a.classes[class].Finish(loadEnd)
 	}
 }
@@ -105,15 +103,10 @@ func (a *Availability) classOf(o *history.Op) *classOutages {
 
 	c := a.classes[class]
 	if c == nil {
-		c = &classOutages{due: run.Span{Start: o.Due, End: o.Due}}
+		c = &classOutages{}
+		c.endsWhenIdle = !a.BacksOff
 		c.Found = func(found Outage) { a.Found(class, found) }
 		a.classes[class] = c
 	}
 	return c
-}
-
-// updateMaxIdle lets an outage continue through the usual gaps between requests, but not through a pause of the load.
-func (c *classOutages) updateMaxIdle() {
-	const meanGaps = 10 // random arrivals leave a longer gap once in 22 000 times
-	c.maxIdle = max(int64(time.Second), meanGaps*c.due.Length()/c.count)
 }

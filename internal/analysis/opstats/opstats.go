@@ -41,6 +41,7 @@ type Load struct {
 type Tally struct {
 	Counts    run.Ops // the outcomes; the rate and the latencies are not set
 	Completed int64   // the successes that count as throughput
+	Arrivals  int64   // the operations that were due, without their retries
 
 	// Observe, if set, receives each operation whose latency counts. It must not retain the operation.
 	Observe func(*history.Op)
@@ -65,6 +66,9 @@ func (l Load) Measure(period []run.Span, groupsOf func(*history.Op) []*Tally) (c
 			}
 			if due {
 				l.countOutcome(&t.Counts, o)
+			}
+			if due && o.ID < history.RetryIDStep {
+				t.Arrivals++
 			}
 			if due && hasLatency {
 				t.observeSent(o)

@@ -24,9 +24,9 @@ type OutageFinder struct {
 	// Found receives the outages in time order.
 	Found func(Outage)
 
-	// maxIdle is the longest time between two failed requests that an outage continues through. If it is 0, an outage
-	// lasts until a success, however idle the load is.
-	maxIdle int64
+	// endsWhenIdle is set if requests are due whatever the store does. A long pause after the last failure then is the
+	// load's, and the store may have recovered at any point in it.
+	endsWhenIdle bool
 
 	requests  []request // not processed yet
 	successes []int64   // not processed yet
@@ -71,7 +71,7 @@ func (f *OutageFinder) Finish(loadEnd int64) {
 	}
 
 	f.current.Unended = true
-	if f.wasIdleUntil(loadEnd, false) {
+	if f.wasIdleUntil(loadEnd) {
 		loadEnd = f.current.End
 	}
 	f.closeAt(loadEnd)
@@ -83,7 +83,7 @@ func (f *OutageFinder) processRequestsBefore(until int64) {
 		if f.anySuccess { // a request from an old backlog may have been added late
 			request.Start = max(request.Start, f.lastSuccess)
 		}
-		if f.isOpen && f.wasIdleUntil(request.Start, !request.succeeds) {
+		if f.isOpen && request.succeeds && f.wasIdleUntil(request.Start) {
 			f.closeAt(f.current.End)
 		}
 
@@ -108,14 +108,9 @@ func (f *OutageFinder) processSuccess(at int64) {
 	}
 }
 
-// wasIdleUntil reports whether the time since the last request is too long to count as down. Unless another failure
-// follows, the store may have recovered at any point in it.
-func (f *OutageFinder) wasIdleUntil(t int64, failureFollows bool) bool {
-	limit := f.maxIdle
-	if !failureFollows {
-		limit = min(limit, MinNotableOutage/2)
-	}
-	return limit > 0 && t-f.current.End > limit
+// wasIdleUntil reports whether the time since the last request is too long to count as down.
+func (f *OutageFinder) wasIdleUntil(t int64) bool {
+	return f.endsWhenIdle && t-f.current.End > MinNotableOutage/2
 }
 
 func (f *OutageFinder) closeAt(end int64) {

@@ -87,7 +87,7 @@ var storedRunMetrics = []struct {
 	{"p50", func(o run.Ops) float64 { return float64(servedLatency(o).P50) }},
 	{"p90", func(o run.Ops) float64 { return float64(servedLatency(o).P90) }},
 	{"p99", func(o run.Ops) float64 { return float64(servedLatency(o).P99) }},
-	{"throughput", func(o run.Ops) float64 { return o.Rate }},
+	{"throughput", func(o run.Ops) float64 { return o.Throughput() }},
 }
 
 // servedLatency returns the latency quantiles of operations. It returns zero quantiles if most operations were refused,

@@ -137,7 +137,7 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	}
 	span := trial.Span("baseline")
 	limit := newClientView(finished, d.condition, d.basePlan).measure(span)
-	if limit.Reason == run.NoPercentiles {
+	if limit.Reason == run.NoPercentiles || limit.Reason == run.LoadUnmeasured {
 		return fmt.Errorf("--limit %q: %s; use a limit such as 'mean < 50ms'", d.Limit, limit.Problem)
 	}
 

@@ -112,10 +112,12 @@ func (f Metric) absoluteValue(v Trial) (float64, bool) {
 	return m.Value, m.Problem == ""
 }
 
-// arrivalCorrectedValue is like absoluteValue, but applies [arrivalCorrection] to the throughput of a whole phase.
+// arrivalCorrectedValue is like absoluteValue, but removes the chance of the arrivals from a throughput.
 func (f Metric) arrivalCorrectedValue(v Trial) (float64, bool) {
 	value, ok := f.absoluteValue(v)
-	if p, whole := f.phase(v); whole && f.Name == metric.Throughput && f.Shard == "" {
+	if factor := v.Values[f.Query.String()].ArrivalFactor; factor > 0 {
+		value *= factor
+	} else if p, whole := f.phase(v); whole && f.Name == metric.Throughput && f.Shard == "" {
 		value *= arrivalCorrection(p, f.opKind(), v.OfferedRates[f.opKind()])
 	}
 	return value, ok

@@ -455,7 +455,7 @@ func limitValue(s expect.Expression, phases []run.Phase, t *timeline) (float64, 
 	q := ops.Response
 	storedValues := map[string]float64{
 		"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99),
-		"p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate,
+		"p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Throughput(),
 	}
 	if ops.Mean > 0 {
 		storedValues[metric.Mean] = float64(ops.Mean)

@@ -73,6 +73,7 @@ var reasonTexts = map[run.Reason]string{
 	run.RequestFailing:         "a request of the load did not succeed",
 	run.CheckMissed:            "a planned check could not be made",
 	run.CheckNotRun:            "a check did not run to its end",
+	run.LoadUnmeasured:         "the clients' link does not show the load tool's requests",
 	run.NoPercentiles:          "the load tool's summaries cannot answer an expectation",
 	run.ExpectationUnsupported: "an expectation needs another version of brownout",
 }

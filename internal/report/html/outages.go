@@ -5,13 +5,12 @@ import (
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
-	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
-// An Outage is an interval in which no read, or no write, succeeded.
+// An Outage is an interval in which no request of one class succeeded.
 type Outage struct {
 	Start, End int64
 	Text       string
@@ -20,8 +19,7 @@ type Outage struct {
 // collectOutages returns an Availability that appends the notable outages of a run to list.
 func collectOutages(load *plan.Load, phases []run.Phase, list *[]Outage) *opstats.Availability {
 	minLength := opstats.NotableOutage(phases)
-	nounOf := func(kind history.Kind) string { return metric.ClassNoun(load, kind) }
-	return &opstats.Availability{NounOf: nounOf, Found: func(class opstats.Class, o opstats.Outage) {
+	return metric.NewAvailability(load, func(class opstats.Class, o opstats.Outage) {
 		if o.Length() < minLength {
 			return
 		}
@@ -32,5 +30,5 @@ func collectOutages(load *plan.Load, phases []run.Phase, list *[]Outage) *opstat
 			text = fmt.Sprintf("No %s succeeded from %s to the end of the load", class.Noun, start)
 		}
 		*list = append(*list, Outage{o.Start, o.End, text})
-	}}
+	})
 }

@@ -29,7 +29,7 @@ func clientMetrics(res run.Result) [][]string {
 			text.FormatBounded(put.P50, put.AtLeastFrom),
 			text.FormatBounded(get.P50, get.AtLeastFrom),
 			text.FormatBounded(all.Response.P99, all.Response.AtLeastFrom),
-			fmt.Sprintf("%.0f/s", all.Rate),
+			fmt.Sprintf("%.0f/s", all.Throughput()),
 			errorRate,
 		})
 	}

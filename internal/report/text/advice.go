@@ -57,6 +57,7 @@ var adviceByReason = map[run.Reason]string{
 	run.ReplyUnreadable: "check that the port speaks the client's protocol; if it does, report this limit of brownout",
 	run.CheckMissed:     "read the nodes' logs, since the check's failure may be the damage; brownout try lists the checks",
 	run.CheckNotRun:     "correct the check's command, or raise its timeout",
+	run.LoadUnmeasured:  "let the load tool print a line for each request, and describe that line in workload.output",
 	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +
 		"print one line for each, or set workload.output: ignore to measure on the clients' link",
 	run.ExpectationUnsupported: "check it with the version of brownout that recorded it",

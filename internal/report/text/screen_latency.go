@@ -38,7 +38,7 @@ func (r intervalRow) formatRate() string {
 	if r.NotMeasured {
 		return "–"
 	}
-	return quantity.ThreeDigits(r.Rate)
+	return quantity.ThreeDigits(r.Throughput())
 }
 
 // A latencyColumn is a right-aligned column of the latency table.
@@ -185,6 +185,9 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 	}
 	if requests := formatP99ByRequest(s.result); requests != "" {
 		s.printLine("  ", requests, rows)
+	}
+	if slices.ContainsFunc(s.latencyRows(), func(r intervalRow) bool { return r.AdjustedRate > 0 }) && s.density < densityNoHints {
+		s.printLine("  ", "ok/s is adjusted for the chance of random arrivals", rows)
 	}
 	if origin := s.result.Load.Origin(); origin != "" {
 		s.printLine("  ", "source: "+origin, rows)

@@ -161,7 +161,7 @@ func printReadsAndWritesMarkdown(b *printer, r run.Result) {
 	b.WriteString("\n## Latency\n\n| | ok/s | read p50 | read p99 | write p50 | write p99 | errors |\n")
 	b.WriteString("|---|---|---|---|---|---|---|\n")
 	for _, row := range rows {
-		b.printf("| %s | %.0f | %s | %s | %s | %s | %d |\n", row.name, row.Rate,
+		b.printf("| %s | %.0f | %s | %s | %s | %s | %d |\n", row.name, row.Throughput(),
 			FormatQuantile(row.Reads, row.Reads.P50), FormatQuantile(row.Reads, row.Reads.P99),
 			FormatQuantile(row.Writes, row.Writes.P50), FormatQuantile(row.Writes, row.Writes.P99), row.Errors())
 	}

@@ -64,7 +64,7 @@ func LoadToolNotes(r run.Result) (notes []string) {
 		}
 	}
 
-	if unmeasured != nil {
+	if unmeasured != nil && r.Load.Tool.UnreliableCounts() == "" { // otherwise a warning has the reason
 		notes = append(notes, "not measured (no whole summary of the load tool): "+strings.Join(unmeasured, ", "))
 	}
 	if dropped != nil {

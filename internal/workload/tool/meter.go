@@ -153,17 +153,13 @@ func (rr *requestRecorder) addLine(p *outputParser, text []byte, at time.Duratio
 	}
 }
 
-// maxDroppedShare is the share of packets that the capture may drop. If it drops more and the tool prints summaries,
-// the report omits the latency percentiles from the captured traffic.
-const maxDroppedShare = 0.001
-
 // completeReport fills in the fields of t that describe the source of the measurements. t must already hold the packet
 // counts of the capture.
 func (rr *requestRecorder) completeReport(t run.Tool) run.Tool {
 	t.Source = rr.source
 	t.Interval = int64(rr.medianInterval())
 	if rr.source == run.FromIntervals {
-		intact := !t.Multiplexed && float64(t.Dropped) <= maxDroppedShare*float64(t.Packets+t.Dropped)
+		intact := t.UnreliableLatency() == ""
 		t.LinkMean = rr.usedMeanRoundTrip
 		t.LinkLatency = rr.usedMeanRoundTrip || (rr.meanRoundTrip > 0 && intact)
 	}

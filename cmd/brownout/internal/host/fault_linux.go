@@ -20,8 +20,10 @@ import (
 
 func runFaultAdd(ctx context.Context, name, kind string, words []string, wait bool) error {
 	if f, isShortName := profile.LookupFault(strings.ToLower(kind)); isShortName {
-		return usage.ErrorWithHint(fmt.Sprintf("unknown fault %q; did you mean %s?", kind, f.Kind),
+		err := usage.ErrorWithHint(fmt.Sprintf("unknown fault %q; did you mean %s?", kind, f.Kind),
 			usage.SuggestedCommand("help", f.Kind))
+		livecluster.ReportRefusal(ctx, err)
+		return err
 	}
 
 	r, err := livecluster.ConnectForFaults(ctx, name)
@@ -38,6 +40,7 @@ func runFaultAdd(ctx context.Context, name, kind string, words []string, wait bo
 	}
 	f, entry, err := scenarios.Entries{}.ParseArgs(kind, words, &p)
 	if err != nil {
+		livecluster.ReportRefusal(ctx, err)
 		return &console.UsageError{Err: err}
 	}
 	id, err := r.AddEntry(ctx, f, entry)

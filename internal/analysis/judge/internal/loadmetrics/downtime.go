@@ -6,28 +6,33 @@ import (
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
-	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
+
+// hasOutages reports whether the run shows when each request succeeded. A load tool's summaries alone do not.
+func hasOutages(rec *record.Record) bool {
+	return rec.Index().Summaries() == nil || timedLoad(rec, metric.Ops{}).RoundTrips != nil
+}
 
 // findOutages implements [metric.Source.Outages].
 func findOutages(rec *record.Record, ops metric.Ops, found func(class string, o opstats.Outage)) {
 	target := &rec.Plan.Target
 	names := map[opstats.Class]string{}
-	availability := opstats.Availability{
-		NounOf:  func(kind history.Kind) string { return metric.ClassNoun(&rec.Plan.Load, kind) },
-		ShardOf: func(key string) int { return record.ShardOf(target, key) },
-		Found: func(class opstats.Class, o opstats.Outage) {
-			if names[class] == "" {
-				names[class] = class.Describe(target.Shards())
-			}
-			found(names[class], o)
-		},
-	}
+	availability := metric.NewAvailability(&rec.Plan.Load, func(class opstats.Class, o opstats.Outage) {
+		if names[class] == "" {
+			names[class] = class.Describe(target.Shards())
+		}
+		found(names[class], o)
+	})
+	availability.ShardOf = func(key string) int { return record.ShardOf(target, key) }
 
+	load := timedLoad(rec, ops)
+	if load.RoundTrips != nil {
+		load.Ops = load.RoundTrips
+	}
 	selected := OpFilter(rec, ops)
-	for o := range countedLoad(rec, ops).Ops(math.MinInt64, math.MaxInt64) {
+	for o := range load.Ops(math.MinInt64, math.MaxInt64) {
 		if selected(o) {
 			availability.Add(o)
 		}
@@ -37,7 +42,7 @@ func findOutages(rec *record.Record, ops metric.Ops, found func(class string, o 
 
 // AddDowntime sets the downtime of each period that caused an outage. spans holds each period's repetitions, by its id.
 func AddDowntime(rec *record.Record, periods []run.Period, spans map[string][]run.Span, phases []run.Phase) {
-	if len(periods) == 0 || rec.Index().Summaries() != nil {
+	if len(periods) == 0 || !hasOutages(rec) || rec.Testbed.Tool.UnreliableLatency() != "" {
 		return
 	}
 	var repetitions []run.Span

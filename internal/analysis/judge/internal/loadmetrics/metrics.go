@@ -1,9 +1,11 @@
 package loadmetrics
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strconv"
+	"time"
 
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
@@ -26,9 +28,13 @@ func NewSource(rec *record.Record) metric.Source {
 		Completed:      func(ops metric.Ops, period []run.Span) int64 { return countCompleted(rec, ops, period) },
 		MeasurableTime: func(period []run.Span) int64 { return coveredTime(rec, period) },
 		LeaderChanges:  func(shard string, spans []run.Span) int { return countLeaderChanges(rec, shard, spans) },
-		Outages: func(ops metric.Ops, found func(class string, o opstats.Outage)) {
-			findOutages(rec, ops, found)
+		ArrivalFactor: func(ops metric.Ops, period []run.Span) float64 {
+			return arrivalFactor(rec, ops, measuredSpans(rec, period), count(rec, ops, period))
 		},
+		Tool: rec.Testbed.Tool,
+	}
+	if hasOutages(rec) {
+		source.Outages = func(ops metric.Ops, found func(string, opstats.Outage)) { findOutages(rec, ops, found) }
 	}
 	if summaries := rec.Index().Summaries(); summaries != nil {
 		source.Means = func(ops metric.Ops, service bool, period []run.Span) iter.Seq[opstats.Latency] {
@@ -126,6 +132,30 @@ func coveredTime(rec *record.Record, period []run.Span) int64 {
 // count returns the tally of the selected operations in a period, without their latencies.
 func count(rec *record.Record, ops metric.Ops, period []run.Span) *opstats.Tally {
 	return measure(rec, countedLoad(rec, ops), ops, period, nil)
+}
+
+// arrivalFactor returns the [opstats.ArrivalFactor] of the selected operations. measured is their tally in the period.
+func arrivalFactor(rec *record.Record, ops metric.Ops, period []run.Span, measured *opstats.Tally) float64 {
+	start := rec.Testbed.LoadStart
+	if start == nil || !rec.Plan.Load.Source().Scheduled {
+		return 1
+	}
+	if ops.Shard != "" { // the plan does not say how much of the load a shard gets
+		ops.Shard = ""
+		measured = count(rec, ops, period)
+	}
+
+	load := rec.Plan.Load.Calibrated(start.MaxPerS)
+	load.Rate = cmp.Or(load.Rate, start.RatePerS)
+	if ops.Kind == AllKinds {
+		ops.Kind = ""
+	}
+
+	planned := 0.0
+	for _, s := range period {
+		planned += load.RequestedOf(ops.Kind, time.Duration(s.Start), time.Duration(s.End))
+	}
+	return opstats.ArrivalFactor(planned, measured.Arrivals, measured.Completed+measured.Counts.Aborts)
 }
 
 func countOutcomes(rec *record.Record, ops metric.Ops, period []run.Span) metric.Counts {

@@ -91,8 +91,13 @@ func WithMetrics(rec *record.Record, p run.Phase) run.Phase {
 
 // Tabulate returns the metrics of a period, as a phase without a name and times.
 func Tabulate(rec *record.Record, period []run.Span) run.Phase {
+	if rec.Testbed.Tool.UnreliableCounts() != "" {
+		return run.Phase{Ops: map[string]run.Ops{AllKinds: {NotMeasured: true}}}
+	}
+
 	period = record.MergeSpans(period)
 	load := timedLoad(rec, metric.Ops{Kind: AllKinds})
+	hasLatency := rec.Testbed.Tool.UnreliableLatency() == ""
 	rule := LatencyRule(rec)
 	rule.FailuresTimeOut = false // a campaign's phases read like those of a run
 	table := newPeriodTable(&rec.Plan.Target, rule)
@@ -100,7 +105,7 @@ func Tabulate(rec *record.Record, period []run.Span) run.Phase {
 	metricsOf := func(row *tableRow) run.Ops {
 		ops := row.Counts
 		ops.Rate = opstats.PerSecond(row.Completed, length)
-		if load.Summaries == nil || load.RoundTrips != nil { // the means of summaries have no percentiles
+		if hasLatency && (load.Summaries == nil || load.RoundTrips != nil) { // the means of summaries have no percentiles
 			ops.Response = row.response.Quantiles()
 			ops.Service = row.service.Quantiles()
 		}
@@ -108,9 +113,13 @@ func Tabulate(rec *record.Record, period []run.Span) run.Phase {
 	}
 
 	all := metricsOf(table.all)
+	if factor := arrivalFactor(rec, metric.Ops{Kind: AllKinds}, period, &table.all.Tally); factor != 1 {
+		all.AdjustedRate = all.Rate * factor
+	}
 	if load.Summaries != nil {
-		mean, _ := metric.MeanOf(meanLatencies(rec, metric.Ops{Kind: AllKinds}, false, period))
-		all.Mean = int64(math.Round(mean))
+		if mean, _ := metric.MeanOf(meanLatencies(rec, metric.Ops{Kind: AllKinds}, false, period)); hasLatency {
+			all.Mean = int64(math.Round(mean))
+		}
 		all.NotMeasured = load.Summaries.NoneWithin(period)
 		return run.Phase{Ops: map[string]run.Ops{AllKinds: all, string(history.IntervalMean): all}}
 	}

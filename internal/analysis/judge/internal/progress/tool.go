@@ -106,6 +106,4 @@ const (
 	MinExitsForBrokenTool = 3
 	// loadResumeTimeout is the minimum time after the last fault that a load tool is given to complete a request again.
 	loadResumeTimeout = 2 * time.Second
-	// MaxCaptureDropShare is the fraction of packets that the packet capture may drop.
-	MaxCaptureDropShare = 0.001
 )
