@@ -102,8 +102,8 @@ comparetest: dev ## error rate of compare on TIMES (1200) pairs of a target with
 slurmtest: ## a sweep as a Slurm job array on two local workers (root, Debian's munge, slurmctld, slurmd, slurm-client; 2 min)
 	@BROWNOUT_SLURM=1 $(GO) test ./cmd/brownout -run TestExternalSlurm -v -count=1
 
-lessons: build dev ## run each lesson, or LESSONS="lesson-disk-leader …", and print its measurements (root, 6 min)
-	@dir=runs/lessons-$$(date +%s); $(BIN) run $(or $(LESSONS),$$($(BIN) list | grep -o '^lesson-[a-z-]*')) --out $$dir; $(DEV) lessons $$dir
+lessons: build ## run each lesson, or LESSONS="lesson-disk-leader …", and print its measurements (root, 6 min)
+	@$(BIN) run $(or $(LESSONS),$$($(BIN) list | grep -o '^lesson-[a-z-]*')) --out runs/lessons-$$(date +%s)
 
 bpf: ## compile the BPF programs into their committed objects (clang-14, llvm-14)
 	@GO="$(GO)" .ci/bpf

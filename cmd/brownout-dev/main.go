@@ -27,8 +27,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal aborts
 	root := &cobra.Command{Use: "brownout-dev", Short: "Tools for brownout's developers", SilenceUsage: true}
-	root.AddCommand(newBlindtestCommand(), newComparetestCommand(), newLessonsCommand(), newPidtestCommand(),
-		newIncidentsCommand(), newCPUBurnerCommand())
+	root.AddCommand(newBlindtestCommand(), newComparetestCommand(), newIncidentsCommand(), newCPUBurnerCommand())
 	root.SetErr(stderr)
 	if root.ExecuteContext(ctx) != nil {
 		os.Exit(runner.ExitUsage)

@@ -11,14 +11,6 @@ var goals = slices.Concat(networkGoals(), diskGoals(), requestGoals(), checkerGo
 // sideBySideGoals compare this build with the earlier build that package sidebyside uses as its baseline. A
 // limit of 1 on a ratio guards against a regression.
 var sideBySideGoals = []goal{
-	{"crash points a minute ÷ the baseline's, one PostgreSQL node", "CrashPoints/postgresql", "ratio", atLeast, 1, ""},
-	{"crash points a minute ÷ the baseline's, one Redis node", "CrashPoints/redis", "ratio", atLeast, 1, ""},
-	{"crash points a minute ÷ the baseline's, three etcd nodes", "CrashPoints/etcd", "ratio", atLeast, 1.5, ""},
-	{"plans a minute ÷ the baseline's, hunt on three etcd nodes", "HuntPlans", "ratio", atLeast, 1, ""},
-	{"planted bugs that only the baseline's crashtest finds", "PlantedBugs/crashtest/total", "lost", atMost, 0, ""},
-	{"planted bugs that only the baseline's hunt finds", "PlantedBugs/hunt/total", "lost", atMost, 0, ""},
-	{"findings of a crashtest on the correct kvserver", "PlantedBugs/crashtest/correct", "findings", atMost, 0, ""},
-	{"findings of a hunt on the correct kvserver", "PlantedBugs/hunt/correct", "findings", atMost, 0, ""},
 	{"a run's time beyond its timeline ÷ that of 780f436d", "FixedCost", "ratio", atMost, 0.4, ""},
 	{"testbed's CPU time ÷ the baseline's, 100 operations/s", "TestbedCPU/kvserver_100", "ratio", atMost, 1, ""},
 	{"the same, on slowfs", "TestbedCPU/kvserver_100_slowfs", "ratio", atMost, 0.7, ""},

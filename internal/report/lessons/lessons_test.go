@@ -102,12 +102,3 @@ func TestLongVerdictReasonIsWrappedAndNotRepeated(t *testing.T) {
 		}
 	}
 }
-
-func TestTutorialResultTextContainsVerdictLatencyAndDiagnosis(t *testing.T) {
-	got := FormatResult(slowUntilFixResult())
-	for _, want := range []string{": fail\n", "32ms", "Diagnosis before the fix: disk on n1"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("no %q in:\n%s", want, got)
-		}
-	}
-}

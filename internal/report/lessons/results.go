@@ -101,12 +101,3 @@ func wrapText(text string, width int, indent string) string {
 	}
 	return b.String() + indent + line + "\n"
 }
-
-// FormatResult formats the verdict, latencies and diagnoses of a tutorial run as text.
-func FormatResult(res run.Result) string {
-	text := fmt.Sprintf("%s: %s\n%s", res.Scenario, res.Verdict, formatTable(clientMetrics(res)))
-	for _, line := range diagnosisLines(res) {
-		text += "  Diagnosis " + line + "\n"
-	}
-	return text
-}
