@@ -30,9 +30,12 @@ func checkNotVerified(
 	}
 }
 
-// checkAbsentFaults checks the absent faults of the kinds in some subsystems.
+// checkAbsentFaults checks the absent faults of the kinds in some subsystems, with the meters of a calibration and with
+// those of a run.
 func checkAbsentFaults(t *testing.T, c *cluster.Cluster, site faults.Site, selects func(plan.Subsystem) bool) {
-	bench := faults.NewBench(faults.Bed{Cluster: c})
+	calibration, inRun := faults.NewBench(faults.Bed{Cluster: c}), faults.NewBench(faults.Bed{Cluster: c})
+	inRun.Played = true
+
 	for _, row := range kindCases {
 		if !selects(plan.SubsystemOf(row.kind)) {
 			continue
@@ -42,7 +45,15 @@ func checkAbsentFaults(t *testing.T, c *cluster.Cluster, site faults.Site, selec
 				if f.params.Has("cpus") {
 					needs.Host(t, needsTwoCPUs)
 				}
-				checkNotVerified(t, bench, row.kind, site, f.params, 300*time.Millisecond, f.why)
+				checkNotVerified(t, calibration, row.kind, site, f.params, 300*time.Millisecond, f.why)
+
+				// A run's meter words its reason differently, and may not know if the idle store met nothing.
+				m := newMeterWithBaseline(t.Context(), t, inRun, row.kind, site, f.params)
+				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+				defer cancel()
+				if r := measureOnce(ctx, t, m, f.params); r.Yes {
+					t.Errorf("a run's meter verified it: %s", r.Why)
+				}
 			})
 		}
 	}
