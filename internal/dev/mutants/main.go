@@ -39,6 +39,7 @@ var verdictCodePaths = []string{
 	"internal/campaign/crashtest/batch.go",
 	"internal/campaign/search/outcome.go",
 	"internal/plan/effects.go",
+	"internal/report/text/checked.go",
 	"internal/testbed/replication",
 }
 
@@ -49,6 +50,7 @@ const probeCodePattern = "faults/internal/*/*evidence.go"
 var testedPackages = []string{
 	"./checker/...", "./internal/analysis/...", "./internal/campaign/crashtest", "./internal/campaign/hunt",
 	"./internal/campaign/search", "./faults/internal/...", "./internal/plan", "./internal/testbed/replication",
+	"./internal/report/text",
 }
 
 func main() {
