@@ -37,10 +37,17 @@ func (j *judgement) findPauseOfTest(p record.Expectation, v run.Verdict) finding
 			Reason: run.TooLittleData,
 			Why:    "the test paused its requests, which lowers the throughput",
 		}
-	case (p.Metric.Name == metric.TimeToRecover || p.Metric.Name == metric.Downtime) && pauseFavoursVerdict:
-		if p.Metric.Name == metric.Downtime {
-			periods = []run.Span{p.Measure(j.metricSource(), metric.SamplePolicy{}).Outage}
+	case p.Metric.Name == metric.Downtime && pauseFavoursVerdict:
+		excess := p.Measure(j.metricSource(), metric.SamplePolicy{}).Outage
+		excess.Start += int64(p.Threshold())
+		showsOutage := func(o *history.Op) bool {
+			return o.Return > excess.Start && o.Call < excess.End && (o.Outcome != history.OK || o.Call < excess.Start)
 		}
+		if j.rec.FindOp(excess, showsOutage) == nil {
+			const why = "no request failed or waited after that limit; the test may only have paused"
+			return findings.Finding{Reason: run.TooLittleData, Why: why}
+		}
+	case p.Metric.Name == metric.TimeToRecover && pauseFavoursVerdict:
 		isLate := func(afterHeal run.Span) bool {
 			afterHeal.Start += int64(p.Threshold())
 			return j.hasTroubledRequest(afterHeal)

@@ -194,7 +194,7 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.S
 	}
 	n := src.Completed(m.Ops(), spans)
 	rate := opstats.PerSecond(n, length)
-	out := Measurement{Value: rate, N: n, ArrivalFactor: 1}
+	out := Measurement{Value: rate, N: n}
 	if src.ArrivalFactor != nil {
 		out.ArrivalFactor = src.ArrivalFactor(m.Ops(), spans)
 	}
