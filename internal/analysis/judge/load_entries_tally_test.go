@@ -191,6 +191,7 @@ func TestRequestedRateOfClosedLoopLoadExcludesRetries(t *testing.T) {
 	want := newLoadEntryTally(s, 3*s)
 	want.seconds[0].requested = 1
 	want.seconds[1].requested = 1
+	want.kinds = load.Kinds()
 	want.requested = map[string]float64{"put": 1, "get": 1, hotKeyShareName: 0}
 	judgetest.AssertEqual(t, "tally", got, want)
 }
@@ -207,6 +208,7 @@ func TestOverlappingLoadChangesEachApplyToAFractionOfTheOperations(t *testing.T)
 		half(plan.LoadChange{Mix: only("get")}),
 	}}
 	tally := newLoadEntryTally(0, s)
+	tally.kinds = []string{"put", "cas", "get"}
 	tally.addRequestedShares(plan.Load{Mix: only("put"), Hot: 0.25}, slot, 64)
 	// The hot key gets half of the first entry's 32 operations, and a quarter of the other 32.
 	judgetest.AssertEqual(t, "requested", tally.requested,

@@ -105,5 +105,5 @@ func TestStoredSteeredRunSaysWhatItsFewRequestsCannotShow(t *testing.T) {
 	res := mustJudge(t, st.files(t))
 	judgetest.AssertEqual(t, "diagnosis withheld", res.Diagnosis.Answer, run.NotChecked)
 	judgetest.AssertEqual(t, "warns of HTTP/2",
-		strings.Contains(strings.Join(res.Warnings, ""), "the test speaks HTTP/2"), true)
+		strings.Contains(strings.Join(res.Warnings, ""), "time the calls in the test"), true)
 }

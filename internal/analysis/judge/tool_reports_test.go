@@ -154,11 +154,12 @@ func TestLoadToolExitsAndUnparsedOutputAreReportedAsErrorsOrWarnings(t *testing.
 		{"more dropped packets", capture(998, 2), report{load: run.Load{
 			Verdict: loadStarved,
 			Why:     "the capture on the clients' link dropped 2 of 1000 packets, so requests are missing",
-		}}},
+		}, warnings: []string{"latency is not measured: the capture on the clients' link dropped 2 of 1000 packets, " +
+			"so requests are missing; let it print its requests (workload.output)"}}},
 		{
 			"multiplexed requests", func(rec *record.Record) { rec.Testbed.Tool.Multiplexed = true },
-			warning("the load tool speaks HTTP/2, whose replies cannot be matched to requests on the link; " +
-				"take latency from its output (workload.output)"),
+			warning("latency is not measured: the load tool speaks HTTP/2, whose replies cannot be matched to " +
+				"requests on the clients' link; let it print its requests (workload.output)"),
 		},
 		{"unmatched output", format(plan.OutputJSON, run.FromLink, nil), warning(unmatched)},
 		{
