@@ -9,7 +9,7 @@ import (
 
 func TestLatencyRowsShowAFaultsName(t *testing.T) {
 	b := newMarkdownPrinter()
-	printPhases(b, run.Result{
+	printLatencyDetails(b, run.Result{
 		Phases:  []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}},
 		Faults:  []run.Fault{{ID: "f1", Name: "slow"}},
 		Periods: []run.Period{{ID: "f1"}},

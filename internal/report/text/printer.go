@@ -15,11 +15,12 @@ import (
 // of a result cannot reach a report as markup.
 type printer struct {
 	bytes.Buffer
-	escape func(string) string
+	escape     func(string) string
+	isMarkdown bool
 	Terminal
 }
 
-func newMarkdownPrinter() *printer { return &printer{escape: escape.Markdown} }
+func newMarkdownPrinter() *printer { return &printer{escape: escape.Markdown, isMarkdown: true} }
 
 // escapedText is text that has already been escaped for the printer's format.
 type escapedText string

@@ -167,8 +167,7 @@ func TestJUnitIsWellFormedAndCountsCases(t *testing.T) {
 func TestMarkdownSummaryIsTruncatedAtSizeLimit(t *testing.T) {
 	r := passingResult()
 	for range 20_000 {
-		r.Consistency.Violations = append(r.Consistency.Violations,
-			run.Conflict{Label: "stale read", Text: strings.Repeat("a", 100)})
+		r.Warnings = append(r.Warnings, strings.Repeat("a", 100))
 	}
 	var b bytes.Buffer
 	if err := WriteMarkdownSummary(&b, nil, r); err != nil {

@@ -57,32 +57,52 @@ func formatLatency(ns, n int64) string {
 }
 
 // latencyColumns returns the columns that follow the name of each row.
-func (s *shortReport) latencyColumns() []latencyColumn {
+func latencyColumns(r run.Result) []latencyColumn {
 	columns := []latencyColumn{{"ok/s", 4, intervalRow.formatRate}}
 	add := func(heading string, minWidth int, cell func(intervalRow) string) {
 		columns = append(columns, latencyColumn{heading, minWidth, cell})
 	}
 	count := func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.All()) }
 	switch {
-	case !s.result.Load.PerRequest():
+	case !r.Load.PerRequest():
 		add("mean", 8, func(r intervalRow) string { return formatLatency(r.Mean, r.All()) })
 		add("ops", 8, count)
-	case hasReadsAndWrites(s.result):
+	case hasReadsAndWrites(r):
 		add("read p50", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P50) })
 		add("read p99", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P99) })
 		add("write p50", 10, func(r intervalRow) string { return FormatQuantile(r.Writes, r.Writes.P50) })
 		add("write p99", 10, func(r intervalRow) string { return FormatQuantile(r.Writes, r.Writes.P99) })
 	default:
-		add("p50", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P50) })
-		add("p99", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P99) })
-		add("max", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.Max) })
+		columns = append(columns,
+			percentileColumn("p50", func(q run.Quantiles) int64 { return q.P50 }),
+			percentileColumn("p99", func(q run.Quantiles) int64 { return q.P99 }),
+			percentileColumn("max", func(q run.Quantiles) int64 { return q.Max }))
 		add("ops", 8, count)
 	}
 	add("errors", 7, func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.Errors()) })
-	if hasTransactions(s.result) {
+	if hasTransactions(r) {
 		add("aborts", 7, func(r intervalRow) string { return fmt.Sprint(r.Aborts) })
 	}
 	return columns
+}
+
+func percentileColumn(heading string, of func(run.Quantiles) int64) latencyColumn {
+	return latencyColumn{heading, 8, func(r intervalRow) string { return FormatPercentile(r.Ops, of(r.Response)) }}
+}
+
+// tabulate returns the cells of a table, with its headings first.
+func tabulate(title string, columns []latencyColumn, rows []intervalRow) [][]string {
+	cells := [][]string{{title}}
+	for _, row := range rows {
+		cells = append(cells, []string{row.name})
+	}
+	for _, column := range columns {
+		cells[0] = append(cells[0], column.heading)
+		for i, row := range rows {
+			cells[i+1] = append(cells[i+1], column.cell(row))
+		}
+	}
+	return cells
 }
 
 // printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row
@@ -91,13 +111,13 @@ func (s *shortReport) printLatency() {
 	if !HasOperations(s.result) {
 		return
 	}
-	rows := s.latencyRows()
+	rows := latencyRows(s.result, s.density < densityVerifiedOnOneLine)
 	names := []string{"Latency"}
 	for _, row := range rows {
 		names = append(names, "  "+s.escape(row.name))
 	}
 	numbers := make([]string, len(names))
-	for _, column := range s.latencyColumns() {
+	for _, column := range latencyColumns(s.result) {
 		cells := []string{column.heading}
 		for _, row := range rows {
 			cells = append(cells, column.cell(row))
@@ -133,11 +153,11 @@ func maxVisibleWidth(texts []string) (width int) {
 	return width
 }
 
-// latencyRows returns the rows of the latency table.
-func (s *shortReport) latencyRows() (rows []intervalRow) {
+// latencyRows returns the rows of the short latency table. It always has those of the faults.
+func latencyRows(r run.Result, withAllEntries bool) (rows []intervalRow) {
 	at := 0 // where the next period goes
-	for _, p := range s.result.Phases {
-		if !hasRow(s.result, p) {
+	for _, p := range r.Phases {
+		if !hasRow(r, p) {
 			continue
 		}
 		rows = append(rows, intervalRow{p.Name + disturbanceMark(p.Disturbed), p.Ops["all"], p.ReadWriteLatency})
@@ -146,10 +166,10 @@ func (s *shortReport) latencyRows() (rows []intervalRow) {
 		}
 	}
 
-	spans := entrySpans(s.result)
-	for i, p := range s.result.Periods {
-		fault := slices.ContainsFunc(s.result.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
-		if fault || i < 2 || s.density < densityVerifiedOnOneLine {
+	spans := entrySpans(r)
+	for i, p := range r.Periods {
+		fault := slices.ContainsFunc(r.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
+		if fault || i < 2 || withAllEntries {
 			name := namePeriod(p, spans) + disturbanceMark(p.Disturbed)
 			rows = slices.Insert(rows, at, intervalRow{name, p.Ops, p.ReadWriteLatency})
 			at++
@@ -186,7 +206,7 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 	if requests := formatP99ByRequest(s.result); requests != "" {
 		s.printLine("  ", requests, rows)
 	}
-	if slices.ContainsFunc(s.latencyRows(), func(r intervalRow) bool { return r.AdjustedRate > 0 }) && s.density < densityNoHints {
+	if slices.ContainsFunc(latencyRows(s.result, true), func(r intervalRow) bool { return r.AdjustedRate > 0 }) && s.density < densityNoHints {
 		s.printLine("  ", "ok/s is adjusted for the chance of random arrivals", rows)
 	}
 	if origin := s.result.Load.Origin(); origin != "" {

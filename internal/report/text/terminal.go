@@ -98,21 +98,17 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	for _, note := range VerdictNotes(r) {
 		b.printf("  %s\n", b.withANSIStyle("33", escapedText(escape.SingleLine(note))))
 	}
-	printTimelineDetails(b, r)
-	printPhases(b, r)
-	printClientErrors(b, r.ClientErrors)
-	printTestbed(b, r)
-	printHistory(b, r)
-	printExpectations(b, r)
-	printFailedNodes(b, r.FailedNodes)
-	b.WriteByte('\n')
-	b.printList("Recovery", RecoveryLines(r.Recovery))
-	b.printList("Diagnosis", DiagnosisLines(r))
-	if st := r.Stopped; st != nil {
-		b.printField("Run", "%s%s", describeStop(st), t.runFlagHint(" (use --on-violation continue to finish the run)"))
+	for _, printSection := range []func(*printer, run.Result){
+		printTimelineDetails, printLatencyDetails, printTestbed, printHistory, printExpectations, printFailedNodes,
+	} {
+		printSection(b, r)
 	}
-	if next := t.nextStep(r); next != "" {
-		b.printField("Next", "%s", next)
+
+	b.WriteByte('\n')
+	previous := ""
+	for _, f := range conclusions(r, t.nextStep(r), t.runFlagHint(" (use --on-violation continue to finish the run)")) {
+		b.printField(strings.TrimPrefix(f.label, previous), "%s", f.text)
+		previous = f.label
 	}
 	if err := b.writeWrapped(w); err != nil {
 		return err
@@ -125,6 +121,25 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 		return err
 	}
 	return t.PrintClosingLine(w, string(r.Verdict), r.Scenario, r.ExitCode)
+}
+
+type field struct{ label, text string }
+
+// conclusions returns how the store recovered, why it was slow, why the run stopped early, and the next step.
+func conclusions(r run.Result, nextStep, stopHint string) (all []field) {
+	for _, line := range RecoveryLines(r.Recovery) {
+		all = append(all, field{"Recovery", line})
+	}
+	for _, line := range DiagnosisLines(r) {
+		all = append(all, field{"Diagnosis", line})
+	}
+	if r.Stopped != nil {
+		all = append(all, field{"Run", describeStop(r.Stopped) + stopHint})
+	}
+	if nextStep != "" {
+		all = append(all, field{"Next", nextStep})
+	}
+	return all
 }
 
 // PrintClosingLine repeats a verdict without its reason. It ends a result, for a script that reads the last line and

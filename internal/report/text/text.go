@@ -52,26 +52,13 @@ func printExpectations(b *printer, r run.Result) {
 	if len(r.Expectations) == 0 {
 		return
 	}
-	met := 0
-	textWidth := 0
+
+	unmet := slices.DeleteFunc(slices.Clone(r.Expectations), func(e run.Expectation) bool { return e.Verdict == run.Pass })
+	b.printHeading("Expectations", fmt.Sprintf("%d of %d met", len(r.Expectations)-len(unmet), len(r.Expectations)))
 	for _, e := range r.Expectations {
-		textWidth = max(textWidth, min(len(e.Text), 48))
-		if e.Verdict == run.Pass {
-			met++
-		}
-	}
-	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
-	for _, e := range r.Expectations {
-		observed := FormatObserved(e)
-		if e.Verdict == run.Pass {
-			observed = fmt.Sprintf("%-24s %s", observed, ExpectationPosition(e))
-		}
-		line := strings.TrimRight(fmt.Sprintf("%-*s  %s", textWidth, e.Text, observed), " ")
-		b.printf("  %s %s\n", b.colourByVerdict(string(e.Verdict), VerdictSymbol(string(e.Verdict))), line)
+		b.printBullet(b.withVerdictSymbol(string(e.Verdict), e.Text), joinNonEmpty("  ", FormatObserved(e), ExpectationPosition(e)))
 		if e.Verdict != run.Pass {
-			b.printf("      %s%s%s\n",
-				b.colourByVerdict(string(e.Verdict), string(e.Verdict)), withLabel(" at ", ExpectationPosition(e)),
-				withLabel(": ", e.Why))
+			b.printDetails(joinNonEmpty(": ", string(e.Verdict), e.Why))
 		}
 	}
 }
@@ -122,29 +109,29 @@ func FormatQuantity(v float64, unit string) string {
 func FormatDuration(ns int64) string { return quantity.Time(ns) }
 
 func printHistory(b *printer, r run.Result) {
-	b.WriteString("\nHistory\n")
+	b.printHeading("History", "")
 	d := r.Durability
 	if !hasOnlyWorkloadChecks(r) {
 		printConsistency(b, r.Consistency)
-		b.printf("  %s  %s\n", b.formatCheck("durable", d.Verdict), describeDurability(d))
+		b.printBullet(b.formatCheck("durable", d.Verdict), describeDurability(d))
 	}
+
 	if len(d.Lost) > 0 {
-		b.printf("      %s\n", joinNonEmpty(": ", DescribeLostWriteCount(d),
-			strings.Join(DescribeLostWriteGroups(d), "; ")))
+		b.printDetails(joinNonEmpty(": ", DescribeLostWriteCount(d), strings.Join(DescribeLostWriteGroups(d), "; ")))
 	}
 	for i, l := range d.Lost {
 		if i == maxListedViolations {
-			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-maxListedViolations)
+			b.printDetails(fmt.Sprintf("and %d more", len(d.Lost)+d.Unlisted-maxListedViolations))
 			break
 		}
-		b.printf("      lost: %s\n", l.Text)
+		b.printDetails("lost: " + l.Text)
 	}
 	b.printChecks(otherChecks(r))
 }
 
 func (b *printer) printChecks(all []checkResult) {
 	for _, c := range all {
-		b.printf("  %s  %s\n", b.formatCheck(c.name, c.verdict), c.why)
+		b.printBullet(b.formatCheck(c.name, c.verdict), c.why)
 		b.printQuoted(c.output)
 	}
 }
@@ -211,167 +198,161 @@ func printConsistency(b *printer, c run.Consistency) {
 	if c.Verdict == "ok" {
 		numbers += c.Evidence.Note()
 	}
-	b.printf("  %s  %s\n", b.formatCheck("linearizable", c.Verdict), formatCheckDetails(c.Verdict, numbers, c.Why))
+	b.printBullet(b.formatCheck("linearizable", c.Verdict), formatCheckDetails(c.Verdict, numbers, c.Why))
+
 	if n := c.Counts; n.Unknown+n.Reads+n.Writes > 0 {
-		b.printf("      %s, %s, %d with unknown outcome (%.2g %%)\n",
-			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown,
-			n.UnknownShare*100)
+		b.printDetails(fmt.Sprintf("%s, %s, %d with unknown outcome (%.2g %%)",
+			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100))
 	}
 	if c.InitialValue != "" {
-		b.printf("      assumed initial value: %s (--init sets it)\n", c.InitialValue)
+		b.printDetails("assumed initial value: " + c.InitialValue + " (--init sets it)")
 	}
 	if c.NilReads > 0 {
-		b.printf("      ignored: %s of nil\n", quantity.Plural(c.NilReads, "read"))
+		b.printDetails("ignored: " + quantity.Plural(c.NilReads, "read") + " of nil")
 	}
 	if c.OldReads > 0 {
-		b.printf("      ignored: %s of old revisions\n", quantity.Plural(c.OldReads, "read"))
+		b.printDetails("ignored: " + quantity.Plural(c.OldReads, "read") + " of old revisions")
 	}
+
 	listed := c.Violations[:min(len(c.Violations), maxListedViolations)]
-	if !b.Details {
+	if !b.Details && !b.isMarkdown {
 		listed = listed[:min(len(listed), 1)]
 	}
 	printed := map[string]bool{}
 	for _, v := range listed {
-		b.printf("      %s: %s\n", v.Title(), v.Text)
+		b.printDetails(v.Title() + ": " + v.Text)
 		for _, line := range v.Context {
 			if !printed[line] {
-				b.printf("        %s\n", line)
+				b.printDetails("  " + line)
 			}
 			printed[line] = true
 		}
 	}
 	if all := max(c.Conflicts, len(c.Violations)); all > len(listed) {
-		b.printf("      (%d of %d conflicts shown)\n", len(listed), all)
+		b.printDetails(fmt.Sprintf("(%d of %d conflicts shown)", len(listed), all))
 	}
-	printReadModes(b, c.Levels)
-}
 
-// printReadModes prints the number of stale reads and the session guarantees, such as monotonic reads, of each read
-// mode.
-func printReadModes(b *printer, all []run.Level) {
-	for _, l := range all {
-		b.printf("      %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
-		if l.Stale > 0 {
-			b.printf(", by up to %s and %d versions", FormatDuration(l.StaleMax), l.VersionsMax)
-		}
-		for _, g := range []struct {
-			name string
-			run.Guarantee
-		}{{"read your writes", l.ReadYourWrites}, {"monotonic reads", l.MonotonicReads}, {
-			"monotonic writes",
-			l.MonotonicWrites,
-		}, {"writes follow reads", l.WritesFollowReads}} {
-			if g.Verdict == "unknown" && g.Checked == 0 {
-				g.Verdict = run.NotChecked
-			}
-			b.printf("; %s %s %s", g.name, VerdictSymbol(g.Verdict), VerdictLabel(g.Verdict))
-			if g.Broken > 0 {
-				b.printf(" (%d of %d)", g.Broken, g.Checked)
-			}
-		}
-		b.WriteByte('\n')
+	for _, l := range c.Levels {
+		b.printDetails(describeReadMode(l))
 	}
 }
 
-// printFailedNodes prints each node that failed, and the end of the first failed node's log.
-func printFailedNodes(b *printer, nodes []run.FailedNode) {
-	for i, n := range nodes {
-		b.printf("\nNode %s  %s\n", n.Node, n.State)
-		if n.FirstError != "" {
-			b.printf("  first error: %s\n", n.FirstError)
+// describeReadMode returns the number of stale reads of a read mode, and its session guarantees.
+func describeReadMode(l run.Level) string {
+	text := fmt.Sprintf("%d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
+	if l.Stale > 0 {
+		text += fmt.Sprintf(", by up to %s and %d versions", FormatDuration(l.StaleMax), l.VersionsMax)
+	}
+
+	names := []string{"read your writes", "monotonic reads", "monotonic writes", "writes follow reads"}
+	for i, g := range []run.Guarantee{l.ReadYourWrites, l.MonotonicReads, l.MonotonicWrites, l.WritesFollowReads} {
+		if g.Verdict == "unknown" && g.Checked == 0 {
+			g.Verdict = run.NotChecked
 		}
-		if n.Log != "" {
-			b.printf("  log: %s\n", n.Log)
-		}
-		if i == 0 {
-			for _, line := range n.LogTail[max(len(n.LogTail)-maxLogLines, 0):] {
-				b.printf("  | %s\n", line)
-			}
+		text += fmt.Sprintf("; %s %s %s", names[i], VerdictSymbol(g.Verdict), VerdictLabel(g.Verdict))
+		if g.Broken > 0 {
+			text += fmt.Sprintf(" (%d of %d)", g.Broken, g.Checked)
 		}
 	}
+	return text
 }
 
-// maxLogLines is the maximum number of lines of a node's log that terminal output shows.
-const maxLogLines = 10
+// printFailedNodes prints each node that failed, with the end of its log.
+func printFailedNodes(b *printer, r run.Result) {
+	for _, n := range r.FailedNodes {
+		b.printHeading("Node "+n.Node, n.State)
+		for _, line := range []string{withLabel("first error: ", n.FirstError), withLabel("log: ", n.Log)} {
+			if line != "" {
+				b.printBullet("", line)
+			}
+		}
+		b.printQuoted(n.LogTail)
+	}
+}
 
 // formatWithAtPrefix formats a time since the start of the run, with the prefix "at ".
 func formatWithAtPrefix(ns int64) string { return "at " + quantity.TimeOffset(ns) }
-
-// A latencyRow is one named row of a latency table.
-type latencyRow struct {
-	name string
-	run.Ops
-}
 
 // maxShardRows is the maximum number of shards that get a row in the latency table. result.json has all shards.
 const maxShardRows = 8
 
 // phaseRows returns the latency rows of a phase: one for each kind of operation, one for all operations, and one for
 // each of the first maxShardRows shards.
-func phaseRows(p run.Phase) (rows []latencyRow) {
+func phaseRows(p run.Phase) (rows []intervalRow) {
 	for _, k := range slices.Sorted(maps.Keys(p.Ops)) {
 		if k != "all" && k != string(hist.ToolRequest) && k != string(hist.IntervalMean) {
-			rows = append(rows, latencyRow{k, p.Ops[k]})
+			rows = append(rows, intervalRow{name: k, Ops: p.Ops[k]})
 		}
 	}
 	if o, ok := p.Ops["all"]; ok {
-		rows = append(rows, latencyRow{"all", o})
+		rows = append(rows, intervalRow{name: "all", Ops: o})
 	}
 	for i, o := range p.Shards[:min(len(p.Shards), maxShardRows)] {
-		rows = append(rows, latencyRow{fmt.Sprint("shard ", i), o})
+		rows = append(rows, intervalRow{name: fmt.Sprint("shard ", i), Ops: o})
 	}
 	return rows
 }
 
-// printPhases prints the latency of each phase by operation and shard, and the latency during each fault, action or
-// load change.
-func printPhases(b *printer, r run.Result) {
+// printLatencyDetails prints the latency of each phase by operation and shard, and that during each entry of the timeline.
+func printLatencyDetails(b *printer, r run.Result) {
 	if !HasOperations(r) {
 		return
 	}
-	if origin := r.Load.Origin(); origin != "" {
-		defer b.printf("  source: %s\n", origin)
-	}
-	for _, note := range LatencyTableNotes(r) {
-		defer b.printf("  %s\n", note)
-	}
-	if !r.Load.PerRequest() {
-		printMeanLatencies(b, r.Phases)
-		return
-	}
-	var rows []latencyRow
+
+	var rows []intervalRow
 	for _, p := range r.Phases {
-		for _, phaseRow := range phaseRows(p) {
-			if phaseRow.Response.N > 0 || phaseRow.name == "all" {
-				rows = append(rows, latencyRow{fmt.Sprintf("  %-8s %s", p.Name, phaseRow.name), phaseRow.Ops})
+		for _, row := range phaseRows(p) {
+			if row.Response.N > 0 || row.name == "all" {
+				rows = append(rows, intervalRow{name: fmt.Sprintf("%-8s %s", p.Name, row.name), Ops: row.Ops})
 			}
 		}
 	}
 	for _, p := range r.Periods {
-		rows = append(rows, latencyRow{fmt.Sprintf("  %-8s all", entryLabel(r, p.ID)), p.Ops})
+		rows = append(rows, intervalRow{name: fmt.Sprintf("%-8s all", entryLabel(r, p.ID)), Ops: p.Ops})
 	}
-	nameWidth := 19
-	for _, row := range rows {
-		nameWidth = max(nameWidth, visibleWidth(row.name))
+
+	if b.isMarkdown && hasReadsAndWrites(r) {
+		b.printNumbers(tabulate("Reads and writes", latencyColumns(r), latencyRows(r, true)))
 	}
-	const format = "%-*s %7v %8s %8s %8s %8v %6v %7v\n"
-	b.printf("\n"+format, nameWidth, "Latency", "rate/s", "p50", "p99", "max", "ops", "fail", "unknown")
-	for _, row := range rows {
-		q := row.Response
-		o := row.Ops
-		b.printf(format, nameWidth, row.name, FormatIfMeasured(o, o.Rate),
-			FormatPercentile(o, q.P50), FormatPercentile(o, q.P99), FormatPercentile(o, q.Max),
-			FormatIfMeasured(o, o.All()), FormatIfMeasured(o, o.Fail), FormatIfMeasured(o, o.Unknown))
+	b.printNumbers(tabulate("Latency", detailedColumns(r, b.isMarkdown), rows))
+
+	source := cmp.Or(withLabel("source: ", r.Load.Origin()), "latency counts from when an operation was due")
+	for _, note := range append(LatencyTableNotes(r), source) {
+		b.printBullet("", note)
 	}
-	for _, p := range r.Phases {
-		if n := p.Ops["all"].Late; n > 0 {
-			b.printf("  late in %s: %s succeeded after the timeout, which counts as an error\n", p.Name,
-				quantity.Plural(int(n), "operation"))
-		}
+	for _, e := range r.ClientErrors {
+		times := quantity.Plural(int(e.Count), "time")
+		b.printBullet("", fmt.Sprintf("client error, %s: %s (%s)", times, shorten(e.Text, 200), e.Outcome))
 	}
-	if r.Load.Tool == nil {
-		b.WriteString("  (from when an operation was due; includes failed and unknown operations)\n")
+}
+
+// detailedColumns returns the columns of the long latency table. A wide one has two more percentiles.
+func detailedColumns(r run.Result, isWide bool) []latencyColumn {
+	if !r.Load.PerRequest() {
+		return latencyColumns(r)
 	}
+
+	count := func(heading string, of func(run.Ops) int64) latencyColumn {
+		return latencyColumn{heading, 0, func(row intervalRow) string { return FormatIfMeasured(row.Ops, of(row.Ops)) }}
+	}
+	columns := []latencyColumn{
+		{"rate/s", 0, func(row intervalRow) string { return FormatIfMeasured(row.Ops, row.Rate) }},
+		percentileColumn("p50", func(q run.Quantiles) int64 { return q.P50 }),
+		percentileColumn("p90", func(q run.Quantiles) int64 { return q.P90 }),
+		percentileColumn("p99", func(q run.Quantiles) int64 { return q.P99 }),
+		percentileColumn("p99.9", func(q run.Quantiles) int64 { return q.P999 }),
+		percentileColumn("max", func(q run.Quantiles) int64 { return q.Max }),
+		count("ops", run.Ops.All),
+		count("fail", func(o run.Ops) int64 { return o.Fail }),
+		count("unknown", func(o run.Ops) int64 { return o.Unknown }),
+		count("late", func(o run.Ops) int64 { return o.Late }),
+	}
+	if hasTransactions(r) {
+		columns = append(columns, count("aborts", func(o run.Ops) int64 { return o.Aborts }))
+	}
+	return slices.DeleteFunc(columns, func(c latencyColumn) bool {
+		return !isWide && (c.heading == "p90" || c.heading == "p99.9")
+	})
 }
 
 // entryLabel returns the id of a timeline entry, followed by its name if it is a fault or an action that has one.
@@ -387,14 +368,6 @@ func entryLabel(r run.Result, id string) string {
 		}
 	}
 	return id
-}
-
-// printClientErrors prints the most frequent client errors.
-func printClientErrors(b *printer, all []run.ClientError) {
-	for _, e := range all {
-		b.printf("  client error, %s: %s (%s)\n", quantity.Plural(int(e.Count), "time"),
-			shorten(e.Text, 200), e.Outcome)
-	}
 }
 
 // shorten collapses the white space in s, truncates it to maxRunes characters, and appends "..." if it was longer.
@@ -467,33 +440,28 @@ func describeHost(h run.Noise) string {
 
 // printTestbed prints the health of the load generator, the host and the link emulator.
 func printTestbed(b *printer, r run.Result) {
-	b.WriteString("\nTestbed\n")
-	line := func(what, verdict, numbers, why string) {
-		if verdict != run.NotChecked && why != "" {
-			b.printf("  %s  %s\n      %s\n", b.formatCheck(what, verdict), numbers, why)
-		} else {
-			b.printf("  %s  %s\n", b.formatCheck(what, verdict), formatCheckDetails(verdict, numbers, why))
-		}
-	}
-	line("load", r.Load.Verdict, describeLoad(r.Load), r.Load.Why)
+	b.printHeading("Testbed", "")
+	b.printBullet(b.formatCheck("load", r.Load.Verdict), formatCheckDetails(r.Load.Verdict, describeLoad(r.Load), r.Load.Why))
 	b.printQuoted(r.Load.Output)
-	line("host", r.Host.Noise, describeHost(r.Host), r.Host.Why)
+	b.printBullet(b.formatCheck("host", r.Host.Noise), formatCheckDetails(r.Host.Noise, describeHost(r.Host), r.Host.Why))
+
 	if r.Wire.LatenessMax > lateDeliveryThreshold.Nanoseconds() || r.Wire.Lost > 0 {
-		b.printf("  ! link emulator (wire): %s\n", describeLinkEmulator(r.Wire))
+		b.printBullet("", "! link emulator (wire): "+describeLinkEmulator(r.Wire))
 	} else if r.Wire.Frames > 0 {
-		b.printf("    link emulator (wire): %s\n", describeLinkEmulator(r.Wire))
+		b.printBullet("", "link emulator (wire): "+describeLinkEmulator(r.Wire))
 	}
 	if o := r.Overhead; o != nil {
-		b.printf("    overhead: %s\n      %s\n", DescribeOverhead(*o), DescribeOverheadParts(*o))
+		b.printBullet("", "overhead: "+DescribeOverhead(*o))
+		b.printDetails(DescribeOverheadParts(*o))
 	}
 	if r.Downstream != nil {
-		b.printf("    cache: %s\n", describeDownstream(*r.Downstream))
+		b.printBullet("", "cache: "+describeDownstream(*r.Downstream))
 	}
 	if HasOperations(r) {
-		b.printf("    leader changes: %d\n", r.LeaderChanges)
+		b.printBullet("", fmt.Sprint("leader changes: ", r.LeaderChanges))
 	}
 	for _, residue := range r.Cleanup.Residue {
-		b.printf("    cleanup not confirmed: %s\n", residue)
+		b.printBullet("", "cleanup not confirmed: "+residue)
 	}
 }
 

@@ -31,11 +31,6 @@ func (e timelineEntry) isVerified() bool {
 // shortName returns the entry's id, or the name of a resource limit without its nodes.
 func (e timelineEntry) shortName() string { return strings.Fields(e.id)[0] }
 
-// lines returns the details that the entry has.
-func (e timelineEntry) lines() []string {
-	return slices.DeleteFunc(slices.Clone(e.details), func(line string) bool { return line == "" })
-}
-
 func capitalize(title string) string { return strings.ToUpper(title[:1]) + title[1:] }
 
 // A timelineSection holds the entries of one kind.
@@ -271,16 +266,14 @@ func briefIfVerified(verified run.Bit, why, brief string) []string {
 // printTimelineDetails prints every entry with all that is known about it, and a summary after its last repetition.
 func printTimelineDetails(b *printer, r run.Result) {
 	for _, section := range timelineSections(r) {
-		b.printf("\n%s\n", capitalize(section.title))
+		b.printHeading(capitalize(section.title), "")
 		for _, repetitions := range groupRepetitions(section.entries, func(e timelineEntry) string { return e.id }) {
 			for _, e := range repetitions {
-				b.printf("  %s\n", b.withVerdictSymbol(string(e.mark), joinNonEmpty(" ", e.label, e.timing)))
-				for _, line := range e.lines() {
-					b.printf("      %s\n", line)
-				}
+				b.printBullet(b.withVerdictSymbol(string(e.mark), joinNonEmpty(" ", e.label, e.timing)), "")
+				b.printDetails(e.details...)
 			}
 			if len(repetitions) > 1 {
-				b.printf("  %s, all repetitions: %s\n", repetitions[0].name, summarizeRepetitions(repetitions))
+				b.printBullet("", repetitions[0].name+", all repetitions: "+summarizeRepetitions(repetitions))
 			}
 		}
 	}
@@ -305,16 +298,4 @@ func summarizeRepetitions(all []timelineEntry) string {
 			n, FormatDuration(recoveries[n/2]), FormatDuration(recoveries[n-1]))
 	}
 	return text
-}
-
-func printTimelineMarkdown(b *printer, r run.Result) {
-	for _, section := range timelineSections(r) {
-		b.printf("\n## %s\n\n", capitalize(section.title))
-		for _, e := range section.entries {
-			b.printf("- %s %s\n", VerdictSymbol(string(e.mark)), joinNonEmpty(" ", e.label, e.timing))
-			for _, line := range e.lines() {
-				b.printf("  - %s\n", line)
-			}
-		}
-	}
 }

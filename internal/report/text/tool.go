@@ -5,7 +5,6 @@ import (
 	"math"
 	"strings"
 
-	"brownout/internal/escape"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -30,19 +29,6 @@ func DescribeLoadTool(t run.Tool) string {
 	return words
 }
 
-// printQuoted prints lines of a command's output, each prefixed with "|".
-func (b *printer) printQuoted(lines []string) {
-	for _, line := range lines {
-		b.printf("      | %s\n", line)
-	}
-}
-
-func printOutputMarkdown(b *printer, lines []string) {
-	if len(lines) > 0 {
-		b.WriteString("\n" + escape.MarkdownBlock(strings.Join(lines, "\n")) + "\n")
-	}
-}
-
 // FormatIfMeasured formats a rate or a count of o as an integer. It returns a dash if o was not measured.
 func FormatIfMeasured[T int64 | float64](o run.Ops, value T) string {
 	if o.NotMeasured {
@@ -55,7 +41,7 @@ func FormatIfMeasured[T int64 | float64](o run.Ops, value T) string {
 // and count the requests that the tool dropped.
 func LoadToolNotes(r run.Result) (notes []string) {
 	var unmeasured, dropped []string
-	for _, row := range (&shortReport{result: r}).latencyRows() {
+	for _, row := range latencyRows(r, true) {
 		if row.NotMeasured {
 			unmeasured = append(unmeasured, row.name)
 		}
@@ -72,31 +58,6 @@ func LoadToolNotes(r run.Result) (notes []string) {
 			strings.Join(dropped, ", "))
 	}
 	return notes
-}
-
-// meanLatencyCells returns the name, the rate, the mean latency, the number of requests and the errors of a phase.
-func meanLatencyCells(name string, p run.Phase) []any {
-	o := p.Ops["all"]
-	return []any{
-		name, FormatIfMeasured(o, o.Rate), formatLatency(o.Mean, o.All()), FormatIfMeasured(o, o.All()),
-		FormatIfMeasured(o, o.Errors()),
-	}
-}
-
-// printMeanLatencies prints the latency table for a load that reports only mean latencies.
-func printMeanLatencies(b *printer, phases []run.Phase) {
-	const format = "%-19s %7v %8s %8v %7v\n"
-	b.printf("\n"+format, "Latency", "rate/s", "mean", "ops", "errors")
-	for _, p := range phases {
-		b.printf(format, meanLatencyCells("  "+p.Name, p)...)
-	}
-}
-
-func printMeanLatenciesMarkdown(b *printer, phases []run.Phase) {
-	b.WriteString("\n## Phases\n\n| phase | rate/s | mean | ops | errors |\n|---|---|---|---|---|\n")
-	for _, p := range phases {
-		b.printf("| %s | %s | %s | %s | %s |\n", meanLatencyCells(p.Name, p)...)
-	}
 }
 
 // describePlannedTool returns the command of an external load tool, and a line that states how its operations will be

@@ -15,11 +15,11 @@ func TestLatencyTableMarksUnmeasuredPeriodsAndDroppedRequests(t *testing.T) {
 	}}
 
 	report := &shortReport{result: result}
-	rows := report.latencyRows()
+	rows := latencyRows(report.result, true)
 	var got []string
 	for _, row := range rows {
 		line := row.name
-		for _, column := range report.latencyColumns() {
+		for _, column := range latencyColumns(report.result) {
 			line += " " + column.cell(row)
 		}
 		got = append(got, line)
