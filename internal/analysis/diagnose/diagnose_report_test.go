@@ -10,6 +10,17 @@ import (
 	"brownout/internal/run"
 )
 
+// A load tool such as iperf3 has one long request, which it sends before the timeline begins.
+func TestRunWhoseOnlyRequestPrecedesTheLoadHasNoSlowdown(t *testing.T) {
+	stream := history.Op{Kind: history.ToolRequest, Outcome: history.Unknown, Due: -5e8, Return: 4e9}
+	table := history.NewTable([]history.Op{stream})
+	defer table.Close()
+
+	if d := RunWithTable(fstest.MapFS{}, table, Options{}); len(d.Slow) > 0 {
+		t.Errorf("slowdowns: %+v", d.Slow)
+	}
+}
+
 func TestRunWithoutOperationsHasNothingToDiagnose(t *testing.T) {
 	d := RunWithTable(fstest.MapFS{}, tableWithOps(t), Options{})
 	assertEqual(t, "answer", d.Answer, run.AnswerNoSlowdown)

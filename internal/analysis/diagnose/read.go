@@ -162,7 +162,7 @@ func (o *Observations) withoutCaches() *Observations {
 
 // recent returns the span that is searched for slowdowns.
 func (o *Observations) recent() run.Span {
-	return run.Span{Start: max(o.start, o.recentStart), End: o.end}
+	return run.Span{Start: min(max(o.start, o.recentStart), o.end), End: o.end}
 }
 
 // keptSpans returns the spans for which o has data, in time order.
