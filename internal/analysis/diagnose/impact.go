@@ -42,7 +42,7 @@ type clientStats struct {
 	offered    float64        // operations that were due, per second
 	throughput float64        // successful operations per second; NaN if a load tool has no whole summary in the span
 	anyDropped bool           // a load tool dropped requests
-	adjusted   float64        // throughput without the chance of an open loop's arrivals; 0 if that does not apply
+	adjusted   float64        // throughput without the chance of an open loop's arrivals
 }
 
 // A clientValue is the value of a client metric. It is NaN if there were too few operations.
@@ -55,16 +55,11 @@ type clientValue struct {
 const minMedianOps, minQuantileOps = 5, 20
 
 func (o *Observations) clientStatsIn(s run.Span) clientStats {
-	m := measureClients(opstats.Load{Ops: o.scanOps}, s)
-	if o.plannedRate > 0 && !math.IsNaN(m.throughput) {
-		count := func(rate float64) int64 { return int64(math.Round(rate * s.Seconds())) }
-		m.adjusted = m.throughput * opstats.ArrivalFactor(o.plannedRate*s.Seconds(), count(m.offered), count(m.throughput))
-	}
-	return m
+	return measureClients(opstats.Load{Ops: o.scanOps}, s, o.plannedRate)
 }
 
 // measureClients returns the metrics of a load in s. Only a get counts as a read; see [packedOp.unpack].
-func measureClients(load opstats.Load, s run.Span) clientStats {
+func measureClients(load opstats.Load, s run.Span, plannedRate float64) clientStats {
 	byClass := [2]opstats.Distribution{{Exact: true}, {Exact: true}}
 	sent := opstats.Distribution{Exact: true}
 	dropped := 0
@@ -83,6 +78,7 @@ func measureClients(load opstats.Load, s run.Span) clientStats {
 	if len(covered) > 0 {
 		m.offered = opstats.PerSecond(all[0].Counts.All(), covered[0].Length())
 		m.throughput = opstats.PerSecond(all[0].Completed, covered[0].Length())
+		m.adjusted = m.throughput * all[0].ArrivalFactor(plannedRate*s.Seconds())
 	}
 
 	for class := range byClass {

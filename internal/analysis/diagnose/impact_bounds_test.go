@@ -26,7 +26,7 @@ func TestFailedRequestsNeverImproveTheClientImpact(t *testing.T) {
 			ops.Add(&op)
 		}
 
-		measured := measureClients(opstats.Load{Ops: ops.During}, run.Span{End: 2e9})
+		measured := measureClients(opstats.Load{Ops: ops.During}, run.Span{End: 2e9}, 0)
 		if got := formatHighestMedian(compareClients(impactMetrics, measured, clientStats{})); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}

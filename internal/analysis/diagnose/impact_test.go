@@ -33,6 +33,7 @@ func TestClientLatencyStatisticsHaveQuantilesOnlyForClassesWithRequests(t *testi
 		mean:       clientValue{value: 5.06},
 		offered:    100,
 		throughput: 100,
+		adjusted:   100,
 	}
 	assertEqual(t, "statistics", o.clientStatsIn(secs(0, 1)), want)
 }

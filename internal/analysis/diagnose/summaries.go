@@ -94,7 +94,7 @@ func (o *Observations) useToolMetrics(f *finding) {
 		if period == nil {
 			continue
 		}
-		measured[i] = measureClients(o.tool.Load, period.Span)
+		measured[i] = measureClients(o.tool.Load, period.Span, 0)
 		if !math.IsNaN(measured[i].throughput) {
 			period.offeredRate, period.servedRate = measured[i].offered, measured[i].throughput
 		}

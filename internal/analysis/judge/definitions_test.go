@@ -63,15 +63,15 @@ func TestOnlyASuccessEndsAnOutage(t *testing.T) {
 	}
 }
 
-// randomArrivals returns the puts of an open loop of 100/s. After 4 s, isServed decides which of them succeed.
-func randomArrivals(seed uint64, isServed func(i int, due int64) bool) (ops []history.Op) {
+// randomArrivals returns the puts of an open loop of 100/s. After 4 s, serve returns the operation for each due time.
+func randomArrivals(seed uint64, serve func(due int64) history.Op) (ops []history.Op) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	for due := int64(0); due < 8*s; due += int64(random.ExpFloat64() * float64(10*ms)) {
-		o := judgetest.OkPutAt(due, ms)
-		if due >= 4*s && !isServed(len(ops), due) {
-			o = judgetest.FailedOpAt(history.Put, due, "busy")
+		if due < 4*s {
+			ops = append(ops, judgetest.OkPutAt(due, ms))
+		} else {
+			ops = append(ops, serve(due))
 		}
-		ops = append(ops, o)
 	}
 	return ops
 }
@@ -83,20 +83,34 @@ func TestChanceInTheArrivalsDecidesNoVerdict(t *testing.T) {
 	}
 
 	for seed := range uint64(30) {
-		for want, isServed := range map[run.Verdict]func(int, int64) bool{
-			run.Pass: func(int, int64) bool { return true },
-			run.Fail: func(i int, _ int64) bool { return i%5 != 0 },
+		var requests, busyUntil int64
+		for name, store := range map[string]struct {
+			serve      func(due int64) history.Op
+			rate, near float64
+		}{
+			"fast":    {func(due int64) history.Op { return judgetest.OkPutAt(due, ms) }, 100, 1},
+			"delayed": {func(due int64) history.Op { return judgetest.OkPutAt(due, 200*ms) }, 95, 3},
+			"refuses a fifth": {func(due int64) history.Op {
+				if requests++; requests%5 == 0 {
+					return judgetest.FailedOpAt(history.Put, due, "busy")
+				}
+				return judgetest.OkPutAt(due, ms)
+			}, 80, 8},
+			"saturated at 80/s": {func(due int64) history.Op {
+				busyUntil = max(busyUntil, due) + s/80
+				return judgetest.OkPutAt(due, busyUntil-due)
+			}, 80, 4},
 		} {
-			j := newPassingJudgement(t, openLoop, withOps(randomArrivals(seed, isServed)))
+			j := newPassingJudgement(t, openLoop, withOps(randomArrivals(seed, store.serve)))
 			for _, text := range []string{"throughput in recovery > 90% of baseline", "throughput(put) in recovery > 90/s"} {
-				if e := j.evaluate(parsedExpectationOf(t, text)); e.Verdict != want {
-					t.Errorf("seed %d: %s, want %s: %s", seed, e.Verdict, want, e.Why)
+				if e := j.evaluate(parsedExpectationOf(t, text)); (e.Verdict == run.Pass) != (store.rate > 90) {
+					t.Errorf("%s, seed %d: %s: %s", name, seed, e.Verdict, e.Why)
 				}
 			}
 
 			shown := loadmetrics.Tabulate(j.rec, during(4*s, 8*s)).Ops["all"].Throughput()
-			if want == run.Pass && math.Abs(shown-100) > 1 {
-				t.Errorf("seed %d: the table shows %.0f/s, want 100/s", seed, shown)
+			if math.Abs(shown-store.rate) > store.near {
+				t.Errorf("%s, seed %d: the table shows %.0f/s, want %.0f/s", name, seed, shown, store.rate)
 			}
 		}
 	}

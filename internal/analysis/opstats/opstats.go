@@ -41,13 +41,13 @@ type Load struct {
 type Tally struct {
 	Counts    run.Ops // the outcomes; the rate and the latencies are not set
 	Completed int64   // the successes that count as throughput
-	Arrivals  int64   // the operations that were due, without their retries
 
 	// Observe, if set, receives each operation whose latency counts. It must not retain the operation.
 	Observe func(*history.Op)
 
 	timed, slowest int64   // number and highest latency of the observed operations that were sent
 	owed           float64 // fraction of a dropped request that has not been observed yet
+	arrivals       arrivalTally
 }
 
 // Measure adds each operation of a period to the tallies that groupsOf returns for it. The period's spans must be
@@ -66,9 +66,7 @@ func (l Load) Measure(period []run.Span, groupsOf func(*history.Op) []*Tally) (c
 			}
 			if due {
 				l.countOutcome(&t.Counts, o)
-			}
-			if due && o.ID < history.RetryIDStep {
-				t.Arrivals++
+				t.arrivals.add(o)
 			}
 			if due && hasLatency {
 				t.observeSent(o)

@@ -155,7 +155,7 @@ func arrivalFactor(rec *record.Record, ops metric.Ops, period []run.Span, measur
 	for _, s := range period {
 		planned += load.RequestedOf(ops.Kind, time.Duration(s.Start), time.Duration(s.End))
 	}
-	return opstats.ArrivalFactor(planned, measured.Arrivals, measured.Completed+measured.Counts.Aborts)
+	return measured.ArrivalFactor(planned)
 }
 
 func countOutcomes(rec *record.Record, ops metric.Ops, period []run.Span) metric.Counts {
