@@ -48,7 +48,7 @@ const (
 
 func (d doubt) canExplain(f failure) bool {
 	isOnNode := func(node string) bool { return slices.Contains(d.nodes, node) }
-	isSamePlace := d.nodes == nil || f.nodes == nil || slices.ContainsFunc(f.nodes, isOnNode)
+	isSamePlace := len(d.nodes) == 0 || len(f.nodes) == 0 || slices.ContainsFunc(f.nodes, isOnNode)
 	return d.explains&f.symptom != 0 && slices.ContainsFunc(f.spans, d.span.Touches) && isSamePlace
 }
 

@@ -210,4 +210,9 @@ func TestSilentExitUnderTheFsyncFilterFailsWithAHint(t *testing.T) {
 		got := []any{j.res.Verdict, strings.Contains(j.res.Why, "EINTR")}
 		judgetest.AssertEqual(t, fmt.Sprint(tt), got, []any{run.Fail, tt.wantHint})
 	}
+
+	j := newPassingJudgement(t, onLongLoad, withExitAt(s, run.ExitData{ExitCode: 1}), withLogLine("n1", s, "EINTR"))
+	j.rec.Plan.Target.Kind = plan.ExecKind
+	j.decideVerdict()
+	judgetest.AssertEqual(t, "mentions of the filter, given evidence", strings.Count(j.res.Why, "EINTR"), 1)
 }

@@ -17,45 +17,42 @@ const maxReactionTime = int64(2 * time.Second)
 
 // doubtErrors returns a doubt for each time and place at which a program reported a matching error.
 func (j *judgement) doubtErrors(cause findings.Finding, matches func(text string) bool) (all doubts) {
-	add := func(node string, when run.Span, explains symptom) {
-		when.End = min(when.End, record.AllTime.End-maxReactionTime) + maxReactionTime
-		d := doubt{Finding: cause, explains: explains, span: when}
-		if node != "" {
-			d.nodes = []string{node}
-		}
-		all = append(all, d)
-	}
-
+	times := j.rec.History.Errors.TimesOf(matches)
 	marks := nodelog.ReadMarks(j.rec.Fsys)
 	for _, n := range j.rec.Nodes {
-		for _, when := range j.timesInLog(n.Name, marks[n.Name], matches) {
-			add(n.Name, when, brokenNode)
-		}
+		times[n.Name] = append(times[n.Name], j.timesInLog(n.Name, marks[n.Name], matches)...)
 	}
-	for node, when := range j.rec.History.Errors.TimesOf(matches) {
-		add(node, when, brokenNode)
+	for node, spans := range times {
+		for _, when := range spans {
+			when.End = min(when.End, record.AllTime.End-maxReactionTime) + maxReactionTime
+			// A load tool's output may name no node.
+			all = append(all, doubt{Finding: cause, explains: brokenNode, span: when, nodes: strings.Fields(node)})
+		}
 	}
 
 	// These texts explain only the failure that reports them.
+	add := func(explains symptom) {
+		all = append(all, doubt{Finding: cause, explains: explains, span: record.AllTime})
+	}
 	reports := func(texts ...string) bool { return matches(strings.Join(texts, "\n")) }
+	failureEvents := []run.EventType{run.TestbedFailed, run.StepFailed, run.ToolFailed, run.RunEnded}
 	for _, e := range j.rec.Events {
-		isFailure := slices.Contains([]run.EventType{run.TestbedFailed, run.StepFailed, run.ToolFailed, run.RunEnded}, e.Type)
-		if isFailure && reports(append(e.Tail, e.Text)...) {
-			add("", record.AllTime, brokenTestbed)
+		if slices.Contains(failureEvents, e.Type) && (reports(e.Text) || reports(e.Tail...)) {
+			add(brokenTestbed)
 		}
 	}
 	for _, exit := range j.rec.Testbed.ToolExits {
 		if reports(exit.Output) {
-			add("", record.AllTime, brokenTestbed)
+			add(brokenTestbed)
 		}
 	}
 	for _, c := range j.commandChecks {
 		if c.Verdict != run.Pass && reports(c.Output...) {
-			add("", record.AllTime, failedCommand)
+			add(failedCommand)
 		}
 	}
 	if f := j.rec.Testbed.StoreFailure; f != nil && reports(f.RequestError) {
-		add("", record.AllTime, noRecovery)
+		add(noRecovery)
 	}
 	return all
 }

@@ -56,8 +56,9 @@ func (j *judgement) weighStoreFailures() storeFailures {
 		res.Progress.Reason = d.Reason
 		res.Progress.Why = run.WithCaveat(res.Progress.Why, d.Why)
 	}
-	if r := res.Replication; r != nil && r.Verdict == nodemetrics.ReplicationStuck && store.noRecovery.verdict != run.Fail {
-		r.Verdict = findings.Unknown
+	hasStuckReplica := res.Replication != nil && res.Replication.Verdict == nodemetrics.ReplicationStuck
+	if hasStuckReplica && store.noRecovery.verdict != run.Fail {
+		res.Replication.Verdict = findings.Unknown
 	}
 	if r := res.Recovery; r != nil && r.Class != run.Recovered {
 		if d := j.doubts.about(failure{symptom: hang, spans: j.withErrors(r.Start, r.End)}); d.Why != "" {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/analysis/judge/internal/findings"
@@ -200,7 +199,10 @@ func findUnverifiedFix(fixes []run.Fix) findings.Finding {
 		return findings.Finding{}
 	}
 
-	name := strings.TrimSuffix(fixes[i].ID+" "+fixes[i].Kind+": "+fixes[i].Why, ": ")
+	name := fixes[i].ID + " " + fixes[i].Kind
+	if fixes[i].Why != "" {
+		name += ": " + fixes[i].Why
+	}
 	if fixes[i].TookHold == run.EffectAbsent {
 		return findings.Finding{Reason: run.FixUnverified, Why: "a fix had no effect: " + name}
 	}

@@ -42,7 +42,9 @@ func (j *judgement) doubtFsyncFilter() doubts {
 // points to the filter then, but a program may treat a failed fsync that way.
 func (j *judgement) fsyncFilterHint(exit run.ExitData) string {
 	isSilent := exit.ExitCode != 0 && exit.LogError == ""
-	if !isSilent || !j.rec.Manifest.Target.Disk.Filter || j.rec.Plan.Target.Kind != plan.ExecKind {
+	isExposed := j.rec.Manifest.Target.Disk.Filter && j.rec.Plan.Target.Kind == plan.ExecKind
+	hasEvidence := slices.ContainsFunc(j.doubts, func(d doubt) bool { return d.Reason == run.FsyncInterrupted })
+	if !isSilent || hasEvidence || !isExposed {
 		return ""
 	}
 	return "; if the program handles signals, note that " + fsyncFilterCaveat

@@ -147,6 +147,7 @@ func buildResult(
 	res.ClientErrors = rec.History.Errors.MostCommon()
 	if slices.ContainsFunc(rec.Expectations, func(e record.Expectation) bool { return e.Kind == expect.Diagnosis }) {
 		res.Diagnosis = diagnosis()
+		withholdUnfoundedNoSlowdown(rec, &res)
 	}
 	markUnchecked(rec, &res)
 	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: commandChecks(rec)}

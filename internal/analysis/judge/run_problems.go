@@ -3,7 +3,6 @@ package judge
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/progress"
@@ -21,9 +20,13 @@ func (j *judgement) doubtUser() doubts {
 
 	if e, ok := j.rec.LastEvent(run.Interrupted); ok {
 		d.Reason = run.WasInterrupted
-		d.Why = strings.TrimSuffix("interrupted: "+e.Text, ": ")
+		d.Why = "interrupted"
+		if e.Text != "" {
+			d.Why += ": " + e.Text
+		}
 	} else if e, ok := j.rec.LastEvent(run.FaultRemoved); ok {
-		d.Why = fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.TimeOffset(e.T))
+		d.Why = fmt.Sprintf("changed by hand: the user healed %s %s early, at %s",
+			e.Fault, e.Kind, quantity.TimeOffset(e.T))
 	} else if e, ok := j.rec.LastEvent(run.PhaseHeld); ok {
 		d.Why = fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.TimeOffset(e.T))
 	}

@@ -69,8 +69,8 @@ func timeUntilLastNodeStart(rec *record.Record, stall run.Progress) (elapsed int
 	return elapsed
 }
 
-// weighLongStall weighs a stall that exceeds the limit of a search. With a load tool it is inconclusive, because the tool
-// itself may be stuck.
+// weighLongStall weighs a stall that exceeds the limit of a search. With a load tool it is inconclusive, because the
+// tool itself may be stuck.
 func (j *judgement) weighLongStall() candidate {
 	p := j.res.Progress
 	if !stalledTooLong(j.rec, p) {

@@ -96,7 +96,7 @@ func heldTestsPackets(f run.Fault) bool {
 }
 
 // withholdUnfoundedNoSlowdown replaces the diagnosis "no slowdown" unless the test's latencies confirm it. The diagnosis
-// needs seconds of steady requests, and a test may send only a few.
+// needs seconds of steady requests, and a test may send only a few. Without reliable latencies, it replaces any.
 func withholdUnfoundedNoSlowdown(rec *record.Record, res *run.Result) {
 	const maxRatio, minRequests = 2, 20
 	if why := rec.Testbed.Tool.UnreliableLatency(); why != "" {

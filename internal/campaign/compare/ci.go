@@ -33,7 +33,7 @@ func (r *Report) GitHub(w io.Writer) error {
 		failed := c.verdict == run.Fail || c.verdict == run.Violation
 		if failed || c.verdict == run.Inconclusive || c.warn {
 			annotations = append(annotations,
-				ci.Annotation{IsError: failed, Title: "brownout compare: " + r.name, Text: strings.TrimSuffix(c.name+": "+c.text, ": ")})
+				ci.Annotation{IsError: failed, Title: "brownout compare: " + r.name, Text: c.name + ": " + c.text})
 		}
 	}
 	return ci.WriteAnnotations(w, annotations)

@@ -113,7 +113,7 @@ func (e *Experiment) Report(dir string) *Report {
 func (r *Report) addVerdictNotes(side string, notes []string) {
 	for _, note := range slices.Compact(slices.Sorted(slices.Values(notes))) {
 		r.notes = append(r.notes, side+": "+note)
-		r.ciCases = append(r.ciCases, ciCase{name: "note on " + side + ": " + note, verdict: run.NotChecked, warn: true})
+		r.ciCases = append(r.ciCases, ciCase{name: "note on " + side, text: note, verdict: run.NotChecked, warn: true})
 	}
 }
 

@@ -82,7 +82,8 @@ func verdictOf(o text.Outcome) run.Verdict {
 	return run.Inconclusive
 }
 
-// outcomeRows returns the rows for a run and its notes. A run that did not pass also gets its reason, and the command that shows it.
+// outcomeRows returns the rows for a run and its notes. A run that did not pass also gets its reason, and the
+// command that shows it.
 func outcomeRows(label string, o text.Outcome) []summary.Row {
 	row := summary.Row{Label: label, Text: o.Scenario}
 	if o.Dir != "" && !errors.Is(o.Err, text.ErrUnfinished) {

@@ -21,7 +21,7 @@ var presentationDirs = []string{"internal/report", "internal/campaign", "cmd/bro
 var allowedSentenceSearches = []string{
 	// These only avoid printing the same text twice.
 	"internal/report/text/reason.go:repeatsVerdict",
-	"internal/report/text/screen_timeline.go:newFaultEntry",
+	"internal/report/text/timeline.go:describeVerifiedFault",
 	"internal/report/html/events.go:newEventRow",
 
 	// These drop a leading node name or key that the heading already has.

@@ -132,12 +132,18 @@ func lowerBoundsNote(r run.Result) string {
 
 // VerdictNotes returns all that qualifies a verdict. Every view of a verdict prints these lines.
 func VerdictNotes(r run.Result) []string {
+	notes := scopeNotes(r)
+	for _, w := range r.Warnings {
+		notes = append(notes, "warning: "+w)
+	}
+	return notes
+}
+
+// scopeNotes returns the [VerdictNotes] that are not warnings.
+func scopeNotes(r run.Result) []string {
 	notes := []string{"", unreachedLimitsNote(r.Faults), lowerBoundsNote(r), skippedChecksNote(r)}
 	if g := r.Guarantee; g != nil {
 		notes[0] = g.Text // The text itself says that it is about a guarantee.
-	}
-	for _, w := range r.Warnings {
-		notes = append(notes, "warning: "+w)
 	}
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }

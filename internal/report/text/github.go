@@ -31,8 +31,8 @@ func (r Remark) Place() string {
 // covers it. The run's [VerdictNotes] follow.
 func Remarks(o Outcome) []Remark {
 	all := problemRemarks(o)
-	for _, note := range VerdictNotes(o.Result) {
-		all = append(all, Remark{File: o.File, Text: strings.TrimPrefix(note, "warning: ")})
+	for _, note := range append(scopeNotes(o.Result), o.Result.Warnings...) {
+		all = append(all, Remark{File: o.File, Text: note})
 	}
 	return all
 }

@@ -79,7 +79,8 @@ func newJUnitSuite(r run.Result) ci.Suite {
 				verdict = run.Pass
 			}
 			kind := strings.Replace(e.kind, "fault", "dose", 1) // CI systems have stored this type
-			add(e.kind+": "+e.name, verdict, kind, joinNonEmpty(": ", e.timing, e.notes[0]), joinNonEmpty("\n", e.details...))
+			message := joinNonEmpty(": ", e.timing, e.notes[0])
+			add(e.kind+": "+e.name, verdict, kind, message, joinNonEmpty("\n", e.details...))
 		}
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, verdictCaseBody(r))

@@ -220,11 +220,12 @@ func (s *shortReport) printVerdict() {
 		s.printLine("  ", reason, unlimitedRows)
 	}
 
-	for _, note := range VerdictNotes(r) {
-		if warning, isWarning := strings.CutPrefix(note, "warning: "); isWarning {
-			s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", warning, unlimitedRows)
-		} else if note != skippedChecksNote(r) { // those have their rows under Checks
+	for _, note := range scopeNotes(r) {
+		if note != skippedChecksNote(r) { // those have their rows under Checks
 			s.printLine("  ", note, unlimitedRows)
 		}
+	}
+	for _, w := range r.Warnings {
+		s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", w, unlimitedRows)
 	}
 }

@@ -206,7 +206,8 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 	if requests := formatP99ByRequest(s.result); requests != "" {
 		s.printLine("  ", requests, rows)
 	}
-	if slices.ContainsFunc(latencyRows(s.result, true), func(r intervalRow) bool { return r.AdjustedRate > 0 }) && s.density < densityNoHints {
+	isAdjusted := func(p run.Phase) bool { return p.Ops["all"].AdjustedRate > 0 }
+	if slices.ContainsFunc(s.result.Phases, isAdjusted) && s.density < densityNoHints {
 		s.printLine("  ", "ok/s is adjusted for the chance of random arrivals", rows)
 	}
 	if origin := s.result.Load.Origin(); origin != "" {

@@ -53,11 +53,13 @@ func printExpectations(b *printer, r run.Result) {
 		return
 	}
 
-	unmet := slices.DeleteFunc(slices.Clone(r.Expectations), func(e run.Expectation) bool { return e.Verdict == run.Pass })
-	b.printHeading("Expectations", fmt.Sprintf("%d of %d met", len(r.Expectations)-len(unmet), len(r.Expectations)))
+	isUnmet := func(e run.Expectation) bool { return e.Verdict != run.Pass }
+	met := slices.DeleteFunc(slices.Clone(r.Expectations), isUnmet)
+	b.printHeading("Expectations", fmt.Sprintf("%d of %d met", len(met), len(r.Expectations)))
 	for _, e := range r.Expectations {
-		b.printBullet(b.withVerdictSymbol(string(e.Verdict), e.Text), joinNonEmpty("  ", FormatObserved(e), ExpectationPosition(e)))
-		if e.Verdict != run.Pass {
+		observed := joinNonEmpty(" at ", FormatObserved(e), ExpectationPosition(e))
+		b.printBullet(b.withVerdictSymbol(string(e.Verdict), e.Text), observed)
+		if isUnmet(e) {
 			b.printDetails(joinNonEmpty(": ", string(e.Verdict), e.Why))
 		}
 	}
@@ -202,7 +204,8 @@ func printConsistency(b *printer, c run.Consistency) {
 
 	if n := c.Counts; n.Unknown+n.Reads+n.Writes > 0 {
 		b.printDetails(fmt.Sprintf("%s, %s, %d with unknown outcome (%.2g %%)",
-			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100))
+			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown,
+			n.UnknownShare*100))
 	}
 	if c.InitialValue != "" {
 		b.printDetails("assumed initial value: " + c.InitialValue + " (--init sets it)")
@@ -293,7 +296,7 @@ func phaseRows(p run.Phase) (rows []intervalRow) {
 	return rows
 }
 
-// printLatencyDetails prints the latency of each phase by operation and shard, and that during each entry of the timeline.
+// printLatencyDetails prints the latency of each phase by operation and shard, and that during each timeline entry.
 func printLatencyDetails(b *printer, r run.Result) {
 	if !HasOperations(r) {
 		return
@@ -441,9 +444,11 @@ func describeHost(h run.Noise) string {
 // printTestbed prints the health of the load generator, the host and the link emulator.
 func printTestbed(b *printer, r run.Result) {
 	b.printHeading("Testbed", "")
-	b.printBullet(b.formatCheck("load", r.Load.Verdict), formatCheckDetails(r.Load.Verdict, describeLoad(r.Load), r.Load.Why))
-	b.printQuoted(r.Load.Output)
-	b.printBullet(b.formatCheck("host", r.Host.Noise), formatCheckDetails(r.Host.Noise, describeHost(r.Host), r.Host.Why))
+	load, host := r.Load, r.Host
+	b.printChecks([]checkResult{
+		{"load", load.Verdict, formatCheckDetails(load.Verdict, describeLoad(load), load.Why), load.Output},
+		{"host", host.Noise, formatCheckDetails(host.Noise, describeHost(host), host.Why), nil},
+	})
 
 	if r.Wire.LatenessMax > lateDeliveryThreshold.Nanoseconds() || r.Wire.Lost > 0 {
 		b.printBullet("", "! link emulator (wire): "+describeLinkEmulator(r.Wire))

@@ -205,6 +205,7 @@ func newLoadEntry(r run.Result, l run.LoadEntry) timelineEntry {
 }
 
 func newActionEntry(_ run.Result, a run.Action) timelineEntry {
+	impact := withLabel("client impact: ", DescribeActionImpact(a))
 	e := timelineEntry{
 		id:       a.ID,
 		kind:     "action",
@@ -213,7 +214,7 @@ func newActionEntry(_ run.Result, a run.Action) timelineEntry {
 		label:    joinNonEmpty(" ", a.Label(), a.Kind, withLabel("on ", abbreviateNodes(a.Nodes))),
 		timing:   "at " + FormatRunTime(a.Start),
 		notes:    briefIfVerified(a.Verified, describeActionEffect(a), withLabel("verified: ", a.Brief)),
-		details:  []string{DescribeActionOutcome(a), DescribeAction(a), withLabel("client impact: ", DescribeActionImpact(a))},
+		details:  []string{DescribeActionOutcome(a), DescribeAction(a), impact},
 		recovery: -1,
 	}
 	if neverFired(a.Trigger) {

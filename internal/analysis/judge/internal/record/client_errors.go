@@ -3,7 +3,6 @@ package record
 import (
 	"cmp"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -75,21 +74,23 @@ func (t *ErrorTally) Add(o *history.Op) {
 	t.bursts[site] = append(bursts, run.Span{Start: o.Call, End: o.Return})
 }
 
-// TimesOf yields the node and the time of each burst of matching errors, in no order.
-func (t *ErrorTally) TimesOf(matches func(text string) bool) iter.Seq2[string, run.Span] {
-	return func(yield func(string, run.Span) bool) {
-		for site, bursts := range t.bursts {
-			if matches(site.err.Text) && slices.ContainsFunc(bursts, func(b run.Span) bool { return !yield(site.node, b) }) {
-				return
-			}
+// TimesOf returns the bursts of matching errors on each node.
+func (t *ErrorTally) TimesOf(matches func(text string) bool) map[string][]run.Span {
+	byNode := map[string][]run.Span{}
+	for site, bursts := range t.bursts {
+		if matches(site.err.Text) {
+			byNode[site.node] = append(byNode[site.node], bursts...)
 		}
 	}
+	return byNode
 }
 
 // Bursts returns the periods in which requests kept failing, with any error. Each has a margin.
 func (t *ErrorTally) Bursts() (all []run.Span) {
-	for _, burst := range t.TimesOf(func(string) bool { return true }) {
-		all = append(all, burst.Widen(maxGapInBurst/2))
+	for _, bursts := range t.bursts {
+		for _, burst := range bursts {
+			all = append(all, burst.Widen(maxGapInBurst/2))
+		}
 	}
 	return MergeSpans(all)
 }
