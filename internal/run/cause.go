@@ -29,7 +29,7 @@ const OnlyRestartLateKey = "only_restart_late"
 // Keys in [Fault.Measured] of a limit on bandwidth, CPU, disk or memory. Older runs have neither.
 const (
 	LimitReachedKey = "limit_reached" // whether any of the fault's nodes or links needed more than the limit
-	LimitUsageKey   = "limit_usage"   // if none did, what the busiest one used, as in "n1 used 11% of 50%"
+	LimitUsageKey   = "limit_usage"   // what the busiest one used, as in "n1 used 11% of 50%"
 )
 
 // ReadBackKey is true in [Fault.Measured] if no packet or call could be timed. The values are then the enforcer's

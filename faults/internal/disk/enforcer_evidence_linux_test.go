@@ -96,6 +96,7 @@ func TestDiskLimitIsValidWhetherOrNotItIsReached(t *testing.T) {
 		{"the most", passing(119, 100), yes("rate 119 ops/s").with(values{"ops_per_s": 119.0})},
 		{"too many", passing(120, 100), no("above the limit")},
 		{"reached", passing(50, 2), yes("").with(values{run.LimitReachedKey: true})},
+		{"reached on light use", passing(50, 2), yes("").with(values{run.LimitUsageKey: "n1 used 50 ops/s of 100 ops/s"})},
 		{"not reached", passing(50, 1), yes("").with(values{run.LimitUsageKey: "n1 used 50 ops/s of 100 ops/s"})},
 		{"idle", passing(0, 0), unmet("no fsync")},
 	})

@@ -25,10 +25,8 @@ func (f *Findings) reportUsage(values map[string]any) {
 		return
 	}
 
-	isReached := slices.ContainsFunc(f.usages, func(u Usage) bool { return u.IsReached })
-	values[run.LimitReachedKey] = isReached
-	if !isReached {
-		u := slices.MaxFunc(f.usages, func(a, b Usage) int { return cmp.Compare(a.Used/a.Limit, b.Used/b.Limit) })
-		values[run.LimitUsageKey] = fmt.Sprintf("%s used %s of %s", u.Place, u.Format(u.Used), u.Format(u.Limit))
-	}
+	values[run.LimitReachedKey] = slices.ContainsFunc(f.usages, func(u Usage) bool { return u.IsReached })
+
+	u := slices.MaxFunc(f.usages, func(a, b Usage) int { return cmp.Compare(a.Used/a.Limit, b.Used/b.Limit) })
+	values[run.LimitUsageKey] = fmt.Sprintf("%s used %s of %s", u.Place, u.Format(u.Used), u.Format(u.Limit))
 }
