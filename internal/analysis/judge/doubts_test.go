@@ -216,3 +216,16 @@ func TestSilentExitUnderTheFsyncFilterFailsWithAHint(t *testing.T) {
 	j.decideVerdict()
 	judgetest.AssertEqual(t, "mentions of the filter, given evidence", strings.Count(j.res.Why, "EINTR"), 1)
 }
+
+func TestDoubtKeepsAPassedCheckCommand(t *testing.T) {
+	j := newPassingJudgement(t, onLongLoad,
+		withRecordedEvent(run.Event{T: s, Type: run.DiskSpaceLow, Text: "x", Data: run.Pack(run.SpaceData{})}))
+	j.commandChecks = []run.Check{{Verdict: run.Pass, Why: "ok"}, {Verdict: run.Fail, Why: "sum", Brief: "exit 1"}}
+	j.decideVerdict()
+
+	passed, failed := j.commandChecks[0], j.commandChecks[1]
+	caveat := j.doubtDiskSpace()[0].Why
+	judgetest.AssertEqual(t, "passed", []any{passed.Verdict, passed.Why}, []any{run.Pass, "ok"})
+	judgetest.AssertEqual(t, "failed", []any{failed.Verdict, failed.Why, failed.Brief},
+		[]any{run.Inconclusive, run.WithCaveat("sum", caveat), run.WithCaveat("exit 1", caveat)})
+}
