@@ -20,6 +20,7 @@ const (
 	CauseFilesOutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
 	CauseEncrypted         Cause = "encrypted"         // the port speaks TLS, so its requests cannot be read
 	CauseNoCluster         Cause = "no_cluster"        // the fault is between replicas that exchanged no data
+	CauseNetemQueue        Cause = "netem_queue"       // netem dropped packets below its rate limit
 )
 
 // OnlyRestartLateKey is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only

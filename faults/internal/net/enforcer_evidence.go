@@ -213,8 +213,7 @@ func (s packetEvidence) checkRates(f *fault.Findings, values map[string]any) str
 			}
 		}
 		if droppedHere > 0 && l.fitsIntoQueue(s.Requested) {
-			f.Mismatch("%s: netem dropped %s below the limit, since its queue counts packets, even delayed ones; "+
-				"use provider: wire", l.Link, quantity.Plural(droppedHere, "packet"))
+			f.NoEffect(run.CauseNetemQueue, "%s: netem dropped %s below the limit", l.Link, quantity.Plural(droppedHere, "packet"))
 		}
 		dropped += droppedHere
 

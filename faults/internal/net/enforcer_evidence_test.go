@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/faults/internal/fault/evidencetest"
 	"brownout/internal/run"
 	"brownout/internal/wire"
 )
@@ -104,7 +105,9 @@ func TestBandwidthLimitIsReachedIfPacketsWaitOrAreDropped(t *testing.T) {
 		{"netem: each packet takes less", netem(17e6, 16*ms, 0), unreached},
 		{"netem: at the limit", netem(16.5e6, ms/2, 0), reached},
 		{"netem: drops in a burst", netem(17e6, ms, 3).withQueue(100e3), yes("its queue dropped 3 packets").with(map[string]any{run.LimitReachedKey: true})},
-		{"netem: drops far below the limit", netem(17e6, 16*ms, 3), no("netem dropped 3 packets below the limit")},
+		{"netem: drops far below the limit", netem(17e6, 16*ms, 3), expectation{
+			Verdict: evidencetest.No, Cause: run.CauseNetemQueue, Why: "netem dropped 3 packets below the limit",
+		}},
 	})
 }
 

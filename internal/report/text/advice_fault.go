@@ -49,6 +49,9 @@ func adviseOnFault(r run.Result) string {
 			adviseUsingAffectedOperations(f, r.Target))
 	case run.CauseNoCluster:
 		return traffic.Remedy
+	case run.CauseNetemQueue:
+		return fmt.Sprintf("use provider: wire for %s and the other faults on its link; netem's queue counts packets, "+
+			"even small or delayed ones", idWithPosition(f))
 	case run.CauseEncrypted:
 		return fmt.Sprintf("turn off TLS between the caller and the callee of %s, or use a net fault with port", f.ID)
 	case run.CauseLimitNotReached:
