@@ -68,7 +68,7 @@ func (j *judgement) weighStoreFailures() storeFailures {
 	return store
 }
 
-// doubtConsequences returns a doubt for each withheld outage, because the clients and the check commands felt it too.
+// doubtConsequences returns a doubt for each withheld outage, because it also affected the clients and checks.
 func (s storeFailures) doubtConsequences() (all doubts) {
 	for _, c := range []candidate{s.hang, s.noRecovery} {
 		if c.verdict == run.Inconclusive {
