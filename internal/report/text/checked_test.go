@@ -13,7 +13,8 @@ import (
 func renderAllFormats(t *testing.T, r run.Result) map[string]string {
 	t.Helper()
 	var text, md, junit, github bytes.Buffer
-	err := errors.Join(WriteFullResult(&text, r, false), WriteMarkdownSummary(&md, nil, r), WriteJUnit(&junit, nil, r),
+	err := errors.Join(Terminal{Details: true}.PrintResult(&text, r), WriteMarkdownSummary(&md, nil, r),
+		WriteJUnit(&junit, nil, r),
 		WriteGitHubAnnotations(&github, Outcome{Result: r}, ""))
 	if err != nil {
 		t.Fatal(err)

@@ -93,11 +93,13 @@ var sampleResults = map[string]run.Result{
 
 func TestReportsMatchGoldenFiles(t *testing.T) {
 	forms := map[string]func(io.Writer, fs.FS, run.Result) error{
-		"txt":    func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, false) },
-		"md":     WriteMarkdownSummary,
-		"short":  func(w io.Writer, _ fs.FS, r run.Result) error { return Terminal{Width: 80}.PrintResult(w, r) },
-		"xml":    WriteJUnit,
-		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, true) },
+		"txt":   func(w io.Writer, _ fs.FS, r run.Result) error { return Terminal{Details: true}.PrintResult(w, r) },
+		"md":    WriteMarkdownSummary,
+		"short": func(w io.Writer, _ fs.FS, r run.Result) error { return Terminal{Width: 80}.PrintResult(w, r) },
+		"xml":   WriteJUnit,
+		"colour": func(w io.Writer, _ fs.FS, r run.Result) error {
+			return Terminal{Colour: true, Details: true}.PrintResult(w, r)
+		},
 	}
 	for name, r := range sampleResults {
 		r.Upgrade() // the fixtures use the oldest result format
@@ -128,10 +130,10 @@ func TestReportsMatchGoldenFiles(t *testing.T) {
 func TestColouredTextEqualsPlainTextWithoutCodes(t *testing.T) {
 	for name, r := range sampleResults {
 		var plain, colour bytes.Buffer
-		if err := WriteFullResult(&plain, r, false); err != nil {
+		if err := (Terminal{Details: true}).PrintResult(&plain, r); err != nil {
 			t.Fatal(err)
 		}
-		if err := WriteFullResult(&colour, r, true); err != nil {
+		if err := (Terminal{Colour: true, Details: true}).PrintResult(&colour, r); err != nil {
 			t.Fatal(err)
 		}
 		bare := strings.NewReplacer("\x1b[0m", "", "\x1b[1m", "", "\x1b[31m", "", "\x1b[32m", "", "\x1b[33m",

@@ -75,11 +75,6 @@ func (t Terminal) withScreenWidth() Terminal {
 	return t
 }
 
-// WriteFullResult prints a result with all its details.
-func WriteFullResult(w io.Writer, r run.Result, colour bool) error {
-	return Terminal{Colour: colour, Details: true}.PrintResult(w, r)
-}
-
 // PrintResult prints a run's verdict with its reason, then the findings, and then the closing line.
 func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	if r.Recording {

@@ -47,7 +47,7 @@ func TestEveryViewShowsWhatQualifiesAVerdict(t *testing.T) {
 
 	for name, write := range map[string]func(io.Writer) error{
 		"screen":    func(w io.Writer) error { return text.Terminal{}.PrintResult(w, r) },
-		"--details": func(w io.Writer) error { return text.WriteFullResult(w, r, false) },
+		"--details": func(w io.Writer) error { return text.Terminal{Details: true}.PrintResult(w, r) },
 		"Markdown":  func(w io.Writer) error { return text.WriteMarkdownSummary(w, nil, r) },
 		"JUnit":     func(w io.Writer) error { return text.WriteJUnit(w, nil, r) },
 		"report": func(w io.Writer) error {
