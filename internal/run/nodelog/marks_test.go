@@ -36,3 +36,22 @@ func TestMarksDateTheLinesOfALog(t *testing.T) {
 		}
 	}
 }
+
+func FuzzDamagedMarksDateNoLineThatIsNotInTheLog(f *testing.F) {
+	f.Add(`{"start_ns":0,"end_ns":10,"node":"n1","sizes":[6,0]}` + "\r\n")
+	f.Add(`{"node":"n1","sizes":[-5,9223372036854775807]}` + "\n" + `{"node":"n1","sizes":[1]}` + "\n")
+	f.Add(`{"node":"n1","sizes":[-9223372036854775808,0,7]}` + "\nnull\n[]\n")
+
+	f.Fuzz(func(t *testing.T, text string) {
+		dir := fstest.MapFS{run.LogMarksFile: {Data: []byte(text)}, "nodes/n1/stderr.log": {Data: []byte("start\n")}}
+		marks := ReadMarks(dir)["n1"]
+		if marks == nil {
+			return
+		}
+
+		isInvented := func(line string) bool { return !strings.Contains("start", line) }
+		if times := NewLog(dir, "n1").TimesOf(marks, isInvented); times != nil {
+			t.Errorf("found a line that was never logged, during %v", times)
+		}
+	})
+}
