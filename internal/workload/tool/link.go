@@ -146,7 +146,6 @@ func (l *linkTracker) addRequestData(c *conn, s segment) {
 		if isTLSAlert(s.head) {
 			return
 		}
-		l.sawHTTP2 = l.sawHTTP2 || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
 		c.current = request{
 			due: s.at - c.handshakeTime, call: s.at, outcome: history.OK, node: c.node,
 			client: c.number,
@@ -156,6 +155,9 @@ func (l *linkTracker) addRequestData(c *conn, s segment) {
 		c.requestSize = 0
 		c.handshakeTime = 0
 		c.reader.startRequest(s.head, c.nodeSeq, c.acked)
+	}
+	if isFirstMessage := c.replyCount == 0; isFirstMessage && announcesHTTP2(s.head) {
+		l.sawHTTP2 = true
 	}
 	c.requestSize += s.size
 	c.lastSent = s.at
