@@ -834,3 +834,8 @@ type Wire struct {
 type Cleanup struct {
 	Residue []string `json:"residue"`
 }
+
+// UncheckedDiagnosis returns the diagnosis of a run whose requests cannot show whether they were slow.
+func UncheckedDiagnosis(why string) Diagnosis {
+	return Diagnosis{Answer: NotChecked, Text: "not checked: " + why, Suspects: []Suspect{}}
+}

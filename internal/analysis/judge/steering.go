@@ -100,7 +100,7 @@ func heldTestsPackets(f run.Fault) bool {
 func withholdUnfoundedNoSlowdown(rec *record.Record, res *run.Result) {
 	const maxRatio, minRequests = 2, 20
 	if why := rec.Testbed.Tool.UnreliableLatency(); why != "" {
-		res.Diagnosis = run.Diagnosis{Answer: run.NotChecked, Suspects: []run.Suspect{}, Text: "not checked: " + why}
+		res.Diagnosis = run.UncheckedDiagnosis(why)
 	}
 	if !rec.Plan.Load.IsSteered() || res.Diagnosis.Answer != run.AnswerNoSlowdown || len(res.Phases) == 0 {
 		return
@@ -113,9 +113,6 @@ func withholdUnfoundedNoSlowdown(rec *record.Record, res *run.Result) {
 		return isSlower || p.Ops.OK == 0 || p.Ops.Unknown+p.Ops.Fail > 0
 	}
 	if baseline.N < minRequests || slices.ContainsFunc(res.Periods, mayBeSlow) {
-		res.Diagnosis = run.Diagnosis{
-			Answer: run.NotChecked, Suspects: []run.Suspect{},
-			Text: "not checked: it needs a few seconds of steady requests before and during a fault",
-		}
+		res.Diagnosis = run.UncheckedDiagnosis("it needs a few seconds of steady requests before and during a fault")
 	}
 }

@@ -18,7 +18,7 @@ func markUnchecked(rec *record.Record, res *run.Result) {
 	const why = "no operation was recorded"
 	res.Load.Verdict = run.NotChecked
 	res.Load.Why = why
-	res.Diagnosis = run.Diagnosis{Answer: run.NotChecked, Text: "not checked: " + why, Suspects: []run.Suspect{}}
+	res.Diagnosis = run.UncheckedDiagnosis(why)
 	if res.Replicas.Verdict != findings.Diverged {
 		res.Replicas.Verdict = run.NotChecked
 		res.Replicas.Why = why

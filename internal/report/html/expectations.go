@@ -74,7 +74,7 @@ type faultView struct {
 	After string // a description of how long latency took to recover after the fault
 }
 
-func newFaultView(f run.Fault) faultView {
+func newFaultView(f run.Fault, load run.Load) faultView {
 	b := faultView{Fault: f}
 	requested := text.FormatRequested(f.Kind, f.Requested)
 	switch {
@@ -97,6 +97,8 @@ func newFaultView(f run.Fault) faultView {
 	switch {
 	case f.NotBack:
 		b.After = "the store did not recover"
+	case load.Tool.UnreliableLatency() != "":
+		b.After = "the recovery time was not measured"
 	case f.Recovery < 0:
 		b.After = "the run ended before a recovery was observed"
 	case f.Recovery == 0:

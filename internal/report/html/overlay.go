@@ -43,7 +43,7 @@ func Overlay(runs []fs.FS) (Charts, []string, error) {
 		a.timeline.width = width
 		shift := before - a.origin
 		tasks[i] = &pageTask{missingOnError: "some or all operations", compute: func() error {
-			return forEachOp(a.fsys, func(op *history.Op) {
+			return a.forEachOp(func(op *history.Op) {
 				moved := *op
 				moved.Due += shift
 				moved.Return += shift

@@ -165,8 +165,12 @@ func (r *runData) failedNodes() (nodes []run.FailedNode) {
 }
 
 // forEachOp calls visit for every operation of the workload. If the history is damaged, it visits the operations before
-// the damage and returns an error that names the position.
-func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
+// the damage and returns an error that names the position. It visits none if they are known to be wrong.
+func (r *runData) forEachOp(visit func(*history.Op)) error {
+	if r.result.Load.Tool.UnreliableCounts() != "" {
+		return nil // a warning has the reason
+	}
+
 	numRead := 0
 	workload := func(op *history.Op) {
 		numRead++
@@ -181,7 +185,7 @@ func forEachOp(fsys fs.FS, visit func(*history.Op)) error {
 	var firstErr error
 	// Try the binary history file first, because it is five times faster to read.
 	for _, name := range []string{run.SpoolFile, run.HistoryFile} {
-		err := readHistory(fsys, name, workload)
+		err := readHistory(r.fsys, name, workload)
 		if err == nil {
 			return nil
 		}

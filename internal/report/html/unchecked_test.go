@@ -98,3 +98,20 @@ func TestOutageLastingToEndOfLoadIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestPageDrawsNoRequestsThatAreKnownToBeWrong(t *testing.T) {
+	const request = `{"op":1,"client":0,"key":"","kind":"request","outcome":"ok","node":"n1",` +
+		`"due_ns":1,"call_ns":1,"return_ns":2000,"data":{}}`
+	for _, isMultiplexed := range []bool{false, true} {
+		stored := run.Result{
+			Schema: run.ResultSchema,
+			Phases: []run.Phase{{Name: "baseline", End: 1e9}},
+			Load:   run.Load{Tool: &run.Tool{Source: run.FromLink, Multiplexed: isMultiplexed}},
+		}
+		r := &runData{fsys: fstest.MapFS{run.HistoryFile: {Data: []byte(request + "\n")}}, result: stored}
+
+		if v, _ := r.buildView(); v.Charted == isMultiplexed || (isMultiplexed && v.Medians != nil) {
+			t.Errorf("HTTP/2 is %v: charted is %v, and the medians are %v", isMultiplexed, v.Charted, v.Medians)
+		}
+	}
+}

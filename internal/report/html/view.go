@@ -277,7 +277,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 	var listed []run.Fault
 	listed, v.Omitted.Faults = keepMostImportant(res.Faults, faultRank)
 	for _, f := range listed {
-		v.Broken = append(v.Broken, newFaultView(f))
+		v.Broken = append(v.Broken, newFaultView(f, res.Load))
 	}
 	c := clientStats{timeline: newTimeline(), distribution: newPhaseLatencies(res.Phases)}
 	var p plan.Plan
@@ -293,7 +293,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 	}
 	historyTask := &pageTask{
 		missingOnError: "some or all client operations",
-		compute:        func() error { return forEachOp(r.fsys, c.add) },
+		compute:        func() error { return r.forEachOp(c.add) },
 	}
 	if end == 0 { // Without phases, only the operations show how long the run was.
 		r.runTasks(historyTask)

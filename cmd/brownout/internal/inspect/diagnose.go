@@ -16,6 +16,7 @@ import (
 	"brownout/cmd/brownout/internal/host"
 	"brownout/cmd/brownout/internal/usage"
 	"brownout/internal/analysis/diagnose"
+	"brownout/internal/run"
 	"brownout/internal/runner"
 )
 
@@ -128,6 +129,11 @@ literals and comments. Without the flag, brownout reads no statement.`,
 			}
 			if err != nil {
 				return &console.UsageError{Err: fmt.Errorf("%s: %w", dir, err)}
+			}
+
+			stored, _ := run.ReadResult(record) // a run that has no result yet can still be diagnosed
+			if why := stored.Load.Tool.UnreliableLatency(); why != "" {
+				d = run.UncheckedDiagnosis(why)
 			}
 			if o.JSON {
 				return o.PrintJSON(d)
