@@ -39,7 +39,7 @@ type handOverState struct {
 
 // HandOver makes a peer start an election.
 func (g *Group) HandOver(addr raft.ServerAddress, req *HandOverRequest) error {
-	return g.clientFor(addr, controlClient).call(g.shard, kindHandOver, req, &raft.TimeoutNowResponse{})
+	return g.linkTo(addr).control.call(g.shard, kindHandOver, req, &raft.TimeoutNowResponse{})
 }
 
 // Mute makes the transport stop sending this node's entries and heartbeats of term. It works even while Raft's main

@@ -45,7 +45,7 @@ func (l *Mux) ServeHealth(report func(Probe) Health) { l.healthReporter.Store(&r
 
 // Health requests a peer's health report, for which the peer runs the probe p.
 func (l *Mux) Health(addr raft.ServerAddress, p Probe) (h Health, err error) {
-	err = l.clientFor(addr, controlClient).call(0, kindHealth, &HealthRequest{p}, &h)
+	err = l.linkTo(addr).control.call(0, kindHealth, &HealthRequest{p}, &h)
 	if err == nil && len(h.Shards) != len(l.Groups) {
 		err = errMalformedMessage
 	}

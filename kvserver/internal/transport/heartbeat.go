@@ -80,6 +80,7 @@ func (g *Group) withholdLease(m any) {
 // handleHeartbeat replies to a heartbeat, through either the main loop or the fast path.
 func (in *inboundConn) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, respond chan raft.RPCResponse) error {
 	g := in.mux.Groups[f.group]
+	g.handOver.observeLeaderTerm(a.Term)
 	rpc := raft.RPC{Command: a, RespChan: respond}
 	if g.fastPath.mainLoopTimeout > 0 {
 		timer := time.NewTimer(g.fastPath.mainLoopTimeout)

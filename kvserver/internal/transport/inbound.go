@@ -37,21 +37,18 @@ func (l *Mux) serve() {
 	}
 }
 
-// An inboundConn is a connection that a peer has dialed. A group's requests are passed to Raft in arrival order, each
-// after the previous one has been answered, because entries depend on their predecessors. Control requests such as
-// votes are handled concurrently, so that a main loop that is blocked on its disk does not delay the heartbeats on the
-// same connection.
+// An inboundConn is a connection that a peer has dialed. A group's requests are passed to Raft in arrival order,
+// because entries depend on their predecessors. Control requests such as votes are handled concurrently, so that a main
+// loop that is blocked on its disk does not delay the heartbeats on the same connection.
 //
-// With several groups, each group has its own goroutine, so that no group waits for another group's disk. A single
-// group is served by the goroutine that reads the connection.
+// Each group has its own goroutine, so that no group waits for another group's disk.
 type inboundConn struct {
-	mux  *Mux
-	r    *bufio.Reader
-	conn net.Conn
-	wg   sync.WaitGroup
-	// queues holds one queue per Raft group, created on the group's first request. The slice is nil if there is only
-	// one group.
-	queues []chan queuedAppend
+	mux    *Mux
+	conn   net.Conn
+	source messageReader
+	r      *bufio.Reader // buffers source
+	wg     sync.WaitGroup
+	queues []chan queuedAppend // one for each Raft group, created on the group's first request
 
 	mu  sync.Mutex
 	out []byte
@@ -60,84 +57,97 @@ type inboundConn struct {
 // A queuedAppend is a decoded AppendEntries request that waits for its group's goroutine.
 type queuedAppend struct {
 	frame                    frame
-	request                  any
+	request                  *raft.AppendEntriesRequest
 	readStartedAt, decodedAt int64 // trace timestamps: when the first byte was read, and when decoding ended
 }
 
-// maxQueuedAppends is the capacity of each group's queue of AppendEntries requests.
-const maxQueuedAppends = 16
+// maxQueuedAppends is the capacity of each group's queue of AppendEntries requests. The leader's [pipeline] bounds their
+// bytes.
+const maxQueuedAppends = 512
 
 func (l *Mux) serveConn(conn net.Conn) error {
-	in := &inboundConn{mux: l, r: bufio.NewReaderSize(conn, firstReadSize), conn: conn}
+	in := &inboundConn{
+		mux:    l,
+		conn:   conn,
+		source: messageReader{conn: conn, timeout: l.rpcTimeout},
+		queues: make([]chan queuedAppend, len(l.Groups)),
+	}
+	in.r = bufio.NewReaderSize(&in.source, firstReadSize)
 	defer in.wg.Wait()
 	defer conn.Close()
+	defer in.closeQueues()
+
+	if err := in.readHandshake(); err != nil {
+		return err
+	}
+	respond := make(chan raft.RPCResponse, 1)
+	for {
+		if err := in.serveRequest(respond); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitMessage waits for the first byte of a message. The other bytes then have a deadline.
+func (in *inboundConn) awaitMessage() error {
+	in.source.isInMessage = false
+	_, err := in.r.Peek(1)
+	in.source.isInMessage = true
+	return err
+}
+
+func (in *inboundConn) readHandshake() error {
+	if err := in.awaitMessage(); err != nil {
+		return err
+	}
 	magic := make([]byte, len(peerMagic)+1)
 	if _, err := io.ReadFull(in.r, magic); err != nil {
 		return err
 	}
+
 	switch groups := int(magic[len(peerMagic)]); {
 	case string(magic[:len(peerMagic)]) != peerMagic:
 		return errMalformedMessage
-	case groups != len(l.Groups):
-		return fmt.Errorf("the peer is configured with %d shards, this node with %d", groups, len(l.Groups))
+	case groups != len(in.mux.Groups):
+		return fmt.Errorf("the peer is configured with %d shards, this node with %d", groups, len(in.mux.Groups))
 	}
-	if len(l.Groups) > 1 {
-		in.queues = make([]chan queuedAppend, len(l.Groups))
-		defer in.closeQueues()
+	return nil
+}
+
+// serveRequest reads the next request, and answers it or passes it to another goroutine.
+func (in *inboundConn) serveRequest(respond chan raft.RPCResponse) error {
+	if err := in.awaitMessage(); err != nil {
+		return err
 	}
-	respond := make(chan raft.RPCResponse, 1)
-	for {
-		if _, err := in.r.Peek(1); err != nil {
-			return err
-		}
-		begun := l.recorder.Now()
-		f, err := readFrame(in.r)
-		if err != nil {
-			return err
-		}
-		if int(f.group) >= len(l.Groups) {
-			return fmt.Errorf("%w: group %d of %d", errMalformedMessage, f.group, len(l.Groups))
-		}
-		m, err := f.decodeRequest()
-		if err != nil {
-			return err
-		}
-		switch m := m.(type) {
-		case *raft.AppendEntriesRequest:
-			q := queuedAppend{f, m, begun, l.recorder.Now()}
-			if in.queues == nil {
-				err = in.handleAppend(q, respond)
-			} else {
-				in.enqueue(q)
-			}
-		case *raft.InstallSnapshotRequest:
-			if m.Size < 0 {
-				return errMalformedMessage
-			}
-			data := &io.LimitedReader{R: in.r, N: m.Size}
-			skipReply, oerr := l.Groups[f.group].skipOutdatedSnapshot(m, data)
-			switch {
-			case oerr != nil:
-				err = oerr
-			case skipReply != nil:
-				err = in.sendReply(f, raft.RPCResponse{Response: skipReply})
-			default:
-				err = in.dispatchToRaft(f, raft.RPC{Command: m, RespChan: respond, Reader: data}, respond)
-			}
-			if err == nil && data.N > 0 {
-				return nil // Raft rejected the snapshot without reading all of it, so the stream cannot continue
-			}
-		default:
-			in.wg.Go(func() {
-				if in.handleControl(f, m) != nil {
-					conn.Close()
-				}
-			})
-		}
-		if err != nil {
-			return err
-		}
+	begun := in.mux.recorder.Now()
+	f, err := readFrame(in.r)
+	if err != nil {
+		return err
 	}
+	if int(f.group) >= len(in.queues) {
+		return fmt.Errorf("%w: group %d of %d", errMalformedMessage, f.group, len(in.queues))
+	}
+	m, err := f.decodeRequest()
+	if err != nil {
+		return err
+	}
+
+	switch m := m.(type) {
+	case *raft.AppendEntriesRequest:
+		if delaysNoOtherGroup := len(in.queues) == 1; delaysNoOtherGroup && isHeartbeat(m) {
+			return in.handleHeartbeat(f, m, respond)
+		}
+		in.enqueue(queuedAppend{f, m, begun, in.mux.recorder.Now()})
+	case *raft.InstallSnapshotRequest:
+		return in.handleSnapshot(f, m)
+	default:
+		in.wg.Go(func() {
+			if in.handleControl(f, m) != nil {
+				in.conn.Close()
+			}
+		})
+	}
+	return nil
 }
 
 // handleControl replies to a request other than AppendEntries and InstallSnapshot.
@@ -161,27 +171,36 @@ func (in *inboundConn) handleControl(f frame, m any) error {
 	return in.dispatchToRaft(f, raft.RPC{Command: m, RespChan: respond}, respond)
 }
 
-// enqueue passes a request to its group's goroutine, which it starts if necessary. It blocks while the queue is full; a
-// leader has at most maxInFlight requests outstanding.
+// enqueue passes a request to its group's goroutine, which it starts if necessary. It blocks while the queue is full.
 func (in *inboundConn) enqueue(q queuedAppend) {
 	queue := in.queues[q.frame.group]
 	if queue == nil {
 		queue = make(chan queuedAppend, maxQueuedAppends)
 		in.queues[q.frame.group] = queue
-		in.wg.Go(func() {
-			var err error
-			respond := make(chan raft.RPCResponse, 1)
-			for q := range queue {
-				if err != nil {
-					continue
-				}
-				if err = in.handleAppend(q, respond); err != nil {
-					in.conn.Close() // makes the next read in serveConn fail
-				}
-			}
-		})
+		in.wg.Go(func() { in.serveQueue(queue) })
 	}
 	queue <- q
+}
+
+// serveQueue answers a group's requests until its queue is closed. After an error, it discards them.
+func (in *inboundConn) serveQueue(queue <-chan queuedAppend) {
+	respond := make(chan raft.RPCResponse, 1)
+	var err error
+	for first := range queue {
+		waiting := []queuedAppend{first}
+		for range len(queue) {
+			waiting = append(waiting, <-queue)
+		}
+
+		for len(waiting) > 0 && err == nil {
+			merged, n := mergeAppends(waiting)
+			err = in.handleAppend(merged, waiting[:n], respond)
+			waiting = waiting[n:]
+		}
+		if err != nil {
+			in.conn.Close() // makes the next read in serveConn fail
+		}
+	}
 }
 
 // closeQueues closes the groups' queues, which ends their goroutines.
@@ -193,49 +212,89 @@ func (in *inboundConn) closeQueues() {
 	}
 }
 
-// handleAppend replies to an AppendEntries request, which may be a heartbeat.
-func (in *inboundConn) handleAppend(q queuedAppend, respond chan raft.RPCResponse) error {
-	m := q.request.(*raft.AppendEntriesRequest)
-	in.mux.Groups[q.frame.group].handOver.observeLeaderTerm(m.Term)
-	if isHeartbeat(m) {
-		return in.handleHeartbeat(q.frame, m, respond)
+// handleAppend passes a request to Raft, and sends the reply to each of the requests that were merged into it.
+func (in *inboundConn) handleAppend(
+	req *raft.AppendEntriesRequest, parts []queuedAppend, respond chan raft.RPCResponse,
+) error {
+	if isHeartbeat(req) {
+		return in.handleHeartbeat(parts[0].frame, req, respond)
 	}
-	if g := in.mux.Groups[q.frame.group]; !g.adoptStaleAppend(m) {
-		g.normalizeAppend(m)
+
+	g := in.mux.Groups[parts[0].frame.group]
+	g.handOver.observeLeaderTerm(req.Term)
+	if !g.adoptStaleAppend(req) {
+		g.normalizeAppend(req)
 	}
-	err := in.dispatchToRaft(q.frame, raft.RPC{Command: m, RespChan: respond}, respond)
-	if n := len(m.Entries); n > 0 && err == nil {
-		in.mux.recorder.Note(&stages.Record{
-			Kind: stages.Receive, Group: q.frame.group, Peer: in.mux.memberIndex(raft.ServerAddress(m.Addr)),
-			A: m.Entries[0].Index, B: m.Entries[n-1].Index,
-			T: [9]int64{
-				stages.ReceiveBegun: q.readStartedAt, stages.ReceiveDecoded: q.decodedAt,
-				stages.ReceiveAnswered: in.mux.recorder.Now(),
-			},
-		})
+	resp, err := g.callRaft(raft.RPC{Command: req, RespChan: respond}, respond)
+	if err != nil {
+		return err
 	}
-	return err
+
+	for _, part := range parts {
+		if err := in.sendReply(part.frame, resp); err != nil {
+			return err
+		}
+		in.traceReceive(part)
+	}
+	return nil
+}
+
+func (in *inboundConn) traceReceive(q queuedAppend) {
+	entries := q.request.Entries
+	if len(entries) == 0 {
+		return
+	}
+	in.mux.recorder.Note(&stages.Record{
+		Kind:  stages.Receive,
+		Group: q.frame.group,
+		Peer:  in.mux.memberIndex(raft.ServerAddress(q.request.Addr)),
+		A:     entries[0].Index,
+		B:     entries[len(entries)-1].Index,
+		T: [9]int64{
+			stages.ReceiveBegun:    q.readStartedAt,
+			stages.ReceiveDecoded:  q.decodedAt,
+			stages.ReceiveAnswered: in.mux.recorder.Now(),
+		},
+	})
+}
+
+// callRaft passes a request to Raft's main loop, and returns the response.
+func (g *Group) callRaft(rpc raft.RPC, respond <-chan raft.RPCResponse) (raft.RPCResponse, error) {
+	select {
+	case g.rpcCh <- rpc:
+		return g.awaitResponse(respond)
+	case <-g.ctx.Done():
+		return raft.RPCResponse{}, raft.ErrTransportShutdown
+	}
+}
+
+// awaitResponse waits for the main loop's response to a request that it has received.
+func (g *Group) awaitResponse(respond <-chan raft.RPCResponse) (raft.RPCResponse, error) {
+	select {
+	case resp := <-respond:
+		g.withholdLease(resp.Response)
+		return resp, nil
+	case <-g.ctx.Done():
+		return raft.RPCResponse{}, raft.ErrTransportShutdown
+	}
 }
 
 // dispatchToRaft passes a request to Raft's main loop and sends the reply.
 func (in *inboundConn) dispatchToRaft(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse) error {
-	select {
-	case in.mux.Groups[f.group].rpcCh <- rpc:
-		return in.awaitAndReply(f, respond)
-	case <-in.mux.ctx.Done():
-		return raft.ErrTransportShutdown
+	resp, err := in.mux.Groups[f.group].callRaft(rpc, respond)
+	if err != nil {
+		return err
 	}
+	return in.sendReply(f, resp)
 }
 
 // awaitAndReply waits for the main loop's response to a request that it has received, and sends that response.
 func (in *inboundConn) awaitAndReply(f frame, respond <-chan raft.RPCResponse) error {
-	select {
-	case resp := <-respond:
-		in.mux.Groups[f.group].withholdLease(resp.Response)
-		return in.sendReply(f, resp)
-	case <-in.mux.ctx.Done():
-		return raft.ErrTransportShutdown
+	resp, err := in.mux.Groups[f.group].awaitResponse(respond)
+	if err != nil {
+		return err
 	}
+	return in.sendReply(f, resp)
 }
 
 func (in *inboundConn) sendReply(f frame, resp raft.RPCResponse) error {

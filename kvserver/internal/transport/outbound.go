@@ -6,12 +6,14 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
-// A peerClient sends requests to a peer over a connection that it dials on demand. There are two clients for each peer,
-// so that short, urgent messages do not wait behind log entries. All Raft groups share the clients.
+// A peerClient sends requests to a peer over a connection that it dials on demand. All Raft groups share it.
 type peerClient struct {
 	mux  *Mux
+	link *peerLink
 	addr string
 
 	dialMu sync.Mutex // held while dialing
@@ -29,14 +31,22 @@ type outboundConn struct {
 	pending        map[uint32]*pendingCall
 	out            []byte
 	spareBuf       []byte
-	writingBacklog bool // whether writeBacklog is running; if so, it writes whatever is appended to out
+	writingBacklog bool   // whether writeBacklog is running; if so, it writes whatever is appended to out
+	queuedBytes    uint64 // all bytes that were ever appended to out
+	stall          stallDetector[requestProgress]
 }
 
 // A pendingCall is a request that waits for its reply.
 type pendingCall struct {
-	resp   any
-	sentAt time.Time
-	done   func(error) // called exactly once, when the reply arrives or the connection fails
+	resp       any
+	done       func(error) // called exactly once, when the reply arrives or the connection fails
+	entryBytes int         // the size of the request's log entries
+	isProbe    bool        // the round trip sets the link's delay
+
+	// These are set when the request is sent.
+	group     uint8
+	sentAt    time.Time
+	endOffset uint64 // the position in the connection's stream at which the request ends
 }
 
 // send sends a request. Unless it returns an error, x.done will be called.
@@ -48,9 +58,12 @@ func (p *peerClient) send(group uint8, kind byte, req any, x *pendingCall) error
 		return net.ErrClosed
 	}
 	p.lastID++
-	x.sentAt = time.Now()
-	c.pending[p.lastID] = x
+	before := len(c.out)
 	c.out = appendFrame(c.out, frame{id: p.lastID, group: group, kind: kind}, "", req)
+	c.queuedBytes += uint64(len(c.out) - before)
+
+	x.group, x.sentAt, x.endOffset = group, time.Now(), c.queuedBytes
+	c.pending[p.lastID] = x
 	if c.writingBacklog {
 		return nil
 	}
@@ -119,6 +132,7 @@ func (p *peerClient) dial() error {
 		Conn: conn, tryWrite: nonblockingWriter(conn), pending: map[uint32]*pendingCall{},
 		out: p.mux.handshake(),
 	}
+	c.queuedBytes = uint64(len(c.out))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.mux.goIfOpen(func() { p.dropConn(c, p.readReplies(c)) }) {
@@ -143,6 +157,7 @@ func (p *peerClient) readReplies(c *outboundConn) error {
 		if x == nil || f.kind&replyBit == 0 {
 			return errMalformedMessage
 		}
+		p.link.recordReply(time.Since(x.sentAt), x.isProbe)
 		text, err := f.decodeReply(x.resp)
 		switch {
 		case err != nil:
@@ -174,19 +189,45 @@ func (p *peerClient) dropConn(c *outboundConn, err error) {
 	}
 }
 
-// closeIfOverdue closes the connection if a request sent before limit still has no reply.
-func (p *peerClient) closeIfOverdue(limit time.Time) {
+// oldestPending returns the request that has waited longest for its reply, or nil. The caller holds mu.
+func (p *peerClient) oldestPending() (oldestID uint32, oldest *pendingCall) {
+	if p.conn == nil {
+		return 0, nil
+	}
+	for id, x := range p.conn.pending {
+		if oldest == nil || x.endOffset < oldest.endOffset {
+			oldestID, oldest = id, x
+		}
+	}
+	return oldestID, oldest
+}
+
+// oldestSendTime returns when the oldest unanswered request was sent, or the zero time.
+func (p *peerClient) oldestSendTime() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	if _, oldest := p.oldestPending(); oldest != nil {
+		return oldest.sentAt
+	}
+	return time.Time{}
+}
+
+// countPending returns the number of matching unanswered requests of each group that has any.
+func (p *peerClient) countPending(matches func(*pendingCall) bool) map[uint8]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.conn == nil {
-		return
+		return nil
 	}
+
+	counts := map[uint8]int{}
 	for _, x := range p.conn.pending {
-		if x.sentAt.Before(limit) {
-			p.conn.Close()
-			return
+		if matches(x) {
+			counts[x.group]++
 		}
 	}
+	return counts
 }
 
 // A roundTrip is a pendingCall whose caller blocks until the reply arrives.
@@ -205,12 +246,19 @@ var roundTripPool = sync.Pool{New: func() any {
 func (p *peerClient) call(group uint8, kind byte, req, resp any) error {
 	t := roundTripPool.Get().(*roundTrip)
 	defer roundTripPool.Put(t)
-	t.resp = resp
+	t.pendingCall = pendingCall{resp: resp, done: t.done}
 	defer func() { t.resp = nil }()
-	if err := p.dial(); err != nil {
+
+	err := p.dial()
+	if err != nil {
 		return err
 	}
-	if err := p.send(group, kind, req, &t.pendingCall); err != nil {
+	if entries, isAppend := req.(*raft.AppendEntriesRequest); isAppend {
+		err = p.sendAppend(group, entries, &t.pendingCall)
+	} else {
+		err = p.send(group, kind, req, &t.pendingCall)
+	}
+	if err != nil {
 		return err
 	}
 	return <-t.result

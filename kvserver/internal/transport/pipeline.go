@@ -31,8 +31,12 @@ import (
 //
 // One limit of the library remains: an entry that the followers have stored still waits for the leader's own disk.
 
-// maxInFlight is the maximum number of unanswered requests in one pipeline.
-const maxInFlight = 4
+// A pipeline may always have minPipelineDepth unanswered requests. It may have more while their entries are smaller than
+// maxPipelineBytes, which bounds the memory that a slow follower costs.
+const (
+	minPipelineDepth = 4
+	maxPipelineBytes = 8 << 20
+)
 
 // A pipeline sends entries to one follower without waiting for replies.
 type pipeline struct {
@@ -45,6 +49,7 @@ type pipeline struct {
 	inflightDecreased sync.Cond
 	err               error
 	inflight          int
+	inflightBytes     int
 	awaitedFutures    []*appendFuture // the futures that the Raft library waits for, in the order of its calls
 	header            raft.RPCHeader
 	term              uint64 // term of the library's latest request; 0 before the first
@@ -62,6 +67,7 @@ type appendFuture struct {
 	req        *raft.AppendEntriesRequest
 	resp       raft.AppendEntriesResponse
 	trace      stages.Record // the request's trace record; zero if the request has no entries
+	size       int           // of the request's entries, in bytes
 	finished   bool
 	err        error
 	finishedCh chan struct{}
@@ -80,12 +86,21 @@ func (f *appendFuture) Error() error {
 }
 
 func newPipeline(l *Group, n *peerClient) *pipeline {
-	p := &pipeline{group: l, client: n, finishedFutures: make(chan raft.AppendFuture, 32*maxInFlight)}
+	p := &pipeline{group: l, client: n}
+	p.finishedFutures = make(chan raft.AppendFuture, 32*p.maxDepth())
 	p.inflightDecreased.L = &p.mu
 	l.pipelinesMu.Lock()
 	l.pipelines[p] = struct{}{}
 	l.pipelinesMu.Unlock()
 	return p
+}
+
+// maxDepth leaves room for the requests without entries, which carry the commit index.
+func (p *pipeline) maxDepth() int { return max(2*p.group.maxInFlight, minPipelineDepth) }
+
+// isFull reports whether another request must wait. The caller holds mu.
+func (p *pipeline) isFull() bool {
+	return p.inflight >= p.maxDepth() || (p.inflight >= minPipelineDepth && p.inflightBytes >= maxPipelineBytes)
 }
 
 // Consumer implements [raft.AppendPipeline].
@@ -122,7 +137,7 @@ func (p *pipeline) AppendEntries(
 		p.deliverFinished()
 		return f, nil
 	}
-	for p.inflight >= maxInFlight && p.err == nil {
+	for p.isFull() && p.err == nil {
 		p.inflightDecreased.Wait()
 	}
 	f, err := p.send(req)
@@ -131,14 +146,8 @@ func (p *pipeline) AppendEntries(
 	}
 	p.awaitedFutures = append(p.awaitedFutures, f)
 	p.header = req.RPCHeader
-	end := req.PrevLogEntry
-	endTerm := req.PrevLogTerm
-	if n := len(req.Entries); n > 0 {
-		end = req.Entries[n-1].Index
-		endTerm = req.Entries[n-1].Term
-	}
 	p.term = req.Term
-	if end >= p.lastSentIndex {
+	if end, endTerm := lastPosition(req); end >= p.lastSentIndex {
 		p.lastSentIndex = end
 		p.lastSentTerm = endTerm
 	}
@@ -177,18 +186,19 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
-	f := &appendFuture{pipeline: p, req: req, finishedCh: make(chan struct{})}
+	f := &appendFuture{pipeline: p, req: req, size: entryBytes(req.Entries...), finishedCh: make(chan struct{})}
 	f.pendingCall.resp = &f.resp
 	f.done = f.finish
 	if len(req.Entries) > 0 {
 		f.trace = p.group.newSendRecord(p.client.addr, req)
 	}
-	if err := p.client.send(p.group.shard, kindAppend, req, &f.pendingCall); err != nil {
+	if err := p.client.sendAppend(p.group.shard, req, &f.pendingCall); err != nil {
 		p.fail(err)
 		return nil, err
 	}
 	f.trace.T[stages.SendDone] = p.group.recorder.Now()
 	p.inflight++
+	p.inflightBytes += f.size
 	return f, nil
 }
 
@@ -207,6 +217,7 @@ func (f *appendFuture) finish(err error) {
 	}
 	close(f.finishedCh)
 	p.inflight--
+	p.inflightBytes -= f.size
 	p.deliverFinished()
 	p.inflightDecreased.Signal()
 }
@@ -233,7 +244,7 @@ func (p *pipeline) deliverFinished() {
 func (p *pipeline) sendAhead(logs []*raft.Log, commit uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.err != nil || p.inflight >= maxInFlight || p.term != logs[0].Term || p.lastSentIndex != logs[0].Index-1 {
+	if p.err != nil || p.isFull() || p.term != logs[0].Term || p.lastSentIndex != logs[0].Index-1 {
 		return
 	}
 	req := &raft.AppendEntriesRequest{

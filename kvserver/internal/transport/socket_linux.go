@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"net"
 	"syscall"
 	"time"
@@ -9,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// withTCPUserTimeout returns a dialer control function that sets TCP_USER_TIMEOUT (tcp(7)) on new connections.
-func withTCPUserTimeout(timeout time.Duration) func(context.Context, string, string, syscall.RawConn) error {
-	return func(_ context.Context, _, _ string, raw syscall.RawConn) error {
+// withTCPUserTimeout returns a control function that sets TCP_USER_TIMEOUT (tcp(7)) on new connections.
+func withTCPUserTimeout(timeout time.Duration) func(string, string, syscall.RawConn) error {
+	return func(_, _ string, raw syscall.RawConn) error {
 		var err error
 		ctl := raw.Control(func(fd uintptr) {
 			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
@@ -54,4 +53,18 @@ func nonblockingWriter(conn net.Conn) func([]byte) (int, error) {
 		}
 		return n, err
 	}
+}
+
+// acknowledgedBytes returns how many bytes the peer's kernel has acknowledged on conn, or 0 if that is unknown.
+func acknowledgedBytes(conn net.Conn) (n uint64) {
+	raw, err := conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		return 0
+	}
+	_ = raw.Control(func(fd uintptr) { // it fails only if conn is closed
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			n = info.Bytes_acked
+		}
+	})
+	return n
 }

@@ -1,8 +1,6 @@
 package transport
 
 import (
-	"io"
-
 	"github.com/hashicorp/raft"
 )
 
@@ -36,23 +34,18 @@ func (g *Group) normalizeAppend(a *raft.AppendEntriesRequest) {
 	}
 }
 
-// skipOutdatedSnapshot discards a snapshot that holds nothing new and returns a successful reply. For any other
-// snapshot it returns nil. The library would roll back to the old snapshot and delete the later entries, although a
-// leader may have counted this node as holding them (raft@v1.8.0 raft.go:1837).
-func (g *Group) skipOutdatedSnapshot(
-	m *raft.InstallSnapshotRequest, data io.Reader,
-) (*raft.InstallSnapshotResponse, error) {
+// replyIfOutdated returns a successful reply to a snapshot that holds nothing new. For any other snapshot it returns
+// nil. The library would roll back to the old snapshot and delete the later entries, although a leader may have counted
+// this node as holding them (raft@v1.8.0 raft.go:1837).
+func (g *Group) replyIfOutdated(m *raft.InstallSnapshotRequest) *raft.InstallSnapshotResponse {
 	r := g.fastPath.raft.Load()
 	if r == nil || m.LastLogIndex > r.AppliedIndex() || m.Term < r.CurrentTerm() {
-		return nil, nil
-	}
-	if _, err := io.Copy(io.Discard, data); err != nil {
-		return nil, err
+		return nil
 	}
 	return &raft.InstallSnapshotResponse{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
 		Term:      m.Term, Success: true,
-	}, nil
+	}
 }
 
 // adoptStaleAppend implements the planted bug that [Config.AcceptStaleTerm] enables. If the bug is enabled and a is

@@ -2,11 +2,8 @@
 package transport
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"sync"
@@ -19,17 +16,19 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A Mux multiplexes a node's Raft groups over shared connections to its peers. See [peerClient] for outbound messages,
+// A Mux multiplexes a node's Raft groups over shared connections to its peers. See [peerLink] for outbound messages,
 // [inboundConn] for incoming ones, [pipeline] for a leader's entries, and peerMagic for the encoding.
 //
 // A connection is closed if its bytes stay unacknowledged for Config.PeerTimeout, so that nodes do not wait for TCP's
-// exponential backoff after a partition. A slow link still acknowledges bytes and is not affected.
+// exponential backoff after a partition. A slow link still acknowledges bytes and is not affected. deadlines.go has
+// the deadlines for a peer whose kernel works, but whose process has stalled.
 type Mux struct {
 	addr        string // the address advertised to peers, as configured and not resolved
 	ln          net.Listener
 	log         hclog.Logger
 	rpcTimeout  time.Duration
 	peerTimeout time.Duration
+	maxInFlight int
 	Groups      []*Group // the transport of each Raft group, indexed by shard
 
 	recorder      *stages.Recorder
@@ -42,9 +41,9 @@ type Mux struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // tracks all goroutines of the Mux
 
-	mu      sync.Mutex
-	conns   map[net.Conn]struct{}
-	clients map[raft.ServerAddress]*[2]*peerClient
+	mu    sync.Mutex
+	conns map[net.Conn]struct{}
+	links map[raft.ServerAddress]*peerLink
 }
 
 // A Group is the [raft.Transport] of one Raft group.
@@ -56,6 +55,7 @@ type Group struct {
 	voteGuard       *restartVoteGuard // nil if leases are not in use
 	acceptStaleTerm bool              // enables the planted bug that accepts entries from an earlier term
 	handOver        handOverState
+	snapshotSlot    snapshotSlot
 
 	// numSentAhead counts the requests that SendAhead has sent. numSentAheadUsed counts how many of them Raft later
 	// asked to send.
@@ -65,20 +65,14 @@ type Group struct {
 	pipelines   map[*pipeline]struct{}
 }
 
-// These constants index the two peerClients of a peer: one for heartbeats and control requests, and one for log
-// entries.
-const (
-	controlClient = iota
-	entriesClient
-)
-
 // Config holds the settings of a [Mux].
 type Config struct {
 	Addr            string   // listen address, also advertised to peers
 	Members         []string // addresses of all nodes, in the order of the trace file's list of members
 	Groups          int
-	RPCTimeout      time.Duration
-	PeerTimeout     time.Duration // TCP_USER_TIMEOUT of outbound connections
+	MaxInFlight     int           // the number of entries that a group's leader may have in flight; at least 1
+	RPCTimeout      time.Duration // how long a request may make no progress, at its sender or its receiver
+	PeerTimeout     time.Duration // TCP_USER_TIMEOUT: how long bytes may stay unacknowledged
 	Heartbeat       time.Duration // Raft's heartbeat timeout
 	Lease           time.Duration // length of a read lease; 0 without lease reads
 	AcceptStaleTerm bool          // for a planted bug: accept entries from the leader of an earlier term
@@ -86,19 +80,21 @@ type Config struct {
 
 // Listen starts accepting connections from peers.
 func Listen(c Config, log hclog.Logger, recorder *stages.Recorder) (*Mux, error) {
-	ln, err := net.Listen("tcp", c.Addr)
+	listener := net.ListenConfig{Control: withTCPUserTimeout(c.PeerTimeout)} // accepted connections inherit the option
+	ln, err := listener.Listen(context.Background(), "tcp", c.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for peers: %w", err)
 	}
 	l := &Mux{
 		addr: c.Addr, ln: ln, log: log, rpcTimeout: c.RPCTimeout, peerTimeout: c.PeerTimeout,
-		conns: map[net.Conn]struct{}{}, clients: map[raft.ServerAddress]*[2]*peerClient{},
-		recorder: recorder, memberIndexes: map[string]uint8{},
+		conns: map[net.Conn]struct{}{}, links: map[raft.ServerAddress]*peerLink{},
+		recorder: recorder, memberIndexes: map[string]uint8{}, maxInFlight: max(c.MaxInFlight, 1),
 	}
 	for i := range c.Groups {
 		l.Groups = append(l.Groups, &Group{
 			Mux: l, shard: uint8(i), rpcCh: make(chan raft.RPC), pipelines: map[*pipeline]struct{}{},
 			fastPath: newHeartbeatFastPath(c), voteGuard: newRestartVoteGuard(c), acceptStaleTerm: c.AcceptStaleTerm,
+			snapshotSlot: snapshotSlot{isTaken: make(chan struct{}, 1)},
 		})
 	}
 	for i, addr := range c.Members {
@@ -106,7 +102,7 @@ func Listen(c Config, log hclog.Logger, recorder *stages.Recorder) (*Mux, error)
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.wg.Go(l.serve)
-	l.wg.Go(l.expireRequests)
+	l.wg.Go(l.closeStalledConns)
 	return l, nil
 }
 
@@ -165,7 +161,7 @@ func (l *Mux) closeConn(conn net.Conn) {
 }
 
 func (l *Mux) dial(addr string) (net.Conn, error) {
-	d := net.Dialer{Timeout: min(l.rpcTimeout, l.peerTimeout), ControlContext: withTCPUserTimeout(l.peerTimeout)}
+	d := net.Dialer{Timeout: min(l.rpcTimeout, l.peerTimeout), Control: withTCPUserTimeout(l.peerTimeout)}
 	conn, err := d.DialContext(l.ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
@@ -179,28 +175,6 @@ func (l *Mux) dial(addr string) (net.Conn, error) {
 
 // handshake returns the bytes that start a connection to a peer.
 func (l *Mux) handshake() []byte { return append([]byte(peerMagic), byte(len(l.Groups))) }
-
-// expireRequests periodically closes the connections on which a request has exceeded the RPC timeout.
-func (l *Mux) expireRequests() {
-	tick := time.NewTicker(max(l.rpcTimeout/8, time.Millisecond))
-	defer tick.Stop()
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case now := <-tick.C:
-			l.mu.Lock()
-			var all []*peerClient
-			for _, pair := range l.clients {
-				all = append(all, pair[:]...)
-			}
-			l.mu.Unlock()
-			for _, n := range all {
-				n.closeIfOverdue(now.Add(-l.rpcTimeout))
-			}
-		}
-	}
-}
 
 // AddressSeparator separates the host:port at the start of a Raft server address from further text, which the transport
 // ignores.
@@ -220,16 +194,23 @@ func (l *Mux) memberIndex(addr raft.ServerAddress) uint8 {
 	return stages.NoPeer
 }
 
-func (l *Mux) clientFor(addr raft.ServerAddress, which int) *peerClient {
+func (l *Mux) linkTo(addr raft.ServerAddress) *peerLink {
 	addr = hostPort(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pair := l.clients[addr]
-	if pair == nil {
-		pair = &[2]*peerClient{{mux: l, addr: string(addr)}, {mux: l, addr: string(addr)}}
-		l.clients[addr] = pair
+	if l.links[addr] == nil {
+		l.links[addr] = newPeerLink(l, string(addr))
 	}
-	return pair[which]
+	return l.links[addr]
+}
+
+func (l *Mux) allClients() (all []*peerClient) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, link := range l.links {
+		all = append(all, link.control, link.entries)
+	}
+	return all
 }
 
 // Consumer implements [raft.Transport].
@@ -254,15 +235,16 @@ func (g *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	if g.handOver.isMuted(req.Term) {
 		return errLeadershipGivenUp
 	}
-	which := entriesClient
+	link := g.linkTo(addr)
+	client := link.entries
 	if isHeartbeat(req) {
-		which = controlClient
+		client = link.control
 	}
 	if len(req.Entries) == 0 {
-		return g.clientFor(addr, which).call(g.shard, kindAppend, req, resp)
+		return client.call(g.shard, kindAppend, req, resp)
 	}
 	rec := g.newSendRecord(string(addr), req)
-	err := g.clientFor(addr, which).call(g.shard, kindAppend, req, resp)
+	err := client.call(g.shard, kindAppend, req, resp)
 	if err == nil {
 		// peerClient.call does not report when the request was written, so the write counts as network time.
 		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
@@ -283,7 +265,7 @@ func (g *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stage
 
 // AppendEntriesPipeline implements [raft.Transport].
 func (g *Group) AppendEntriesPipeline(_ raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
-	n := g.clientFor(addr, entriesClient)
+	n := g.linkTo(addr).entries
 	if err := n.dial(); err != nil {
 		return nil, err
 	}
@@ -316,48 +298,19 @@ func (g *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.
 	if err := g.handOver.checkVote(req); err != nil {
 		return err
 	}
-	return g.clientFor(addr, controlClient).call(g.shard, kindVote, req, resp)
+	return g.linkTo(addr).control.call(g.shard, kindVote, req, resp)
 }
 
 // RequestPreVote implements [raft.WithPreVote].
 func (g *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse,
 ) error {
-	return g.clientFor(addr, controlClient).call(g.shard, kindPreVote, req, resp)
+	return g.linkTo(addr).control.call(g.shard, kindPreVote, req, resp)
 }
 
 // TimeoutNow implements [raft.Transport].
 func (g *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse,
 ) error {
-	return g.clientFor(addr, controlClient).call(g.shard, kindTimeoutNow, req, resp)
-}
-
-// InstallSnapshot implements [raft.Transport]. It uses a separate connection for each snapshot.
-func (g *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest,
-	resp *raft.InstallSnapshotResponse, data io.Reader,
-) error {
-	conn, err := g.dial(string(hostPort(addr)))
-	if err != nil {
-		return err
-	}
-	defer g.closeConn(conn)
-	const bytesPerTimeout = 256 << 10 // the transfer gets one RPC timeout for each 256 KiB
-	conn.SetDeadline(time.Now().Add(g.rpcTimeout * time.Duration(max(1, req.Size/bytesPerTimeout))))
-	if _, err := conn.Write(appendFrame(g.handshake(), frame{id: 1, group: g.shard, kind: kindSnapshot}, "",
-		req)); err != nil {
-		return err
-	}
-	if _, err := io.CopyN(conn, data, req.Size); err != nil {
-		return err
-	}
-	f, err := readFrame(bufio.NewReader(conn))
-	if err != nil {
-		return err
-	}
-	text, err := f.decodeReply(resp)
-	if err == nil && text != "" {
-		err = errors.New(text)
-	}
-	return err
+	return g.linkTo(addr).control.call(g.shard, kindTimeoutNow, req, resp)
 }

@@ -291,9 +291,9 @@ func TestEntriesSentBeforeRaftRequestsThemAreNotSentAgain(t *testing.T) {
 	ready(claimed)
 	// One request from Raft may cover two requests that were sent ahead.
 	a.SendAhead(makeEntries(2, 7), 6)
+	b.answerNextRequest(t, successReply, nil)
 	a.SendAhead(makeEntries(2, 8), 6)
 	both := ask(makeAppendRequest(2, 6, 2, makeEntries(2, 7, 8)...))
-	b.answerNextRequest(t, successReply, nil)
 	if n := len(pl.Consumer()); n != 0 {
 		t.Errorf("%d requests are ready before the follower has all of them", n)
 	}
