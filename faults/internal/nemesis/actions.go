@@ -133,7 +133,7 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action, nodes []string) 
 		if plan.EffectsOf(a.Kind, a.Params).Any(plan.EndsProcess) {
 			site := fault.Site{Nodes: x.nodes}
 			isAffected := func(l *faultRun) bool { return meterIsAffectedBy(l.Kind, l.site, a.Kind, site) }
-			n.stopMeasuring(ctx, isAffected, true)
+			n.stopMeasuring(ctx, isAffected, true, settleTime)
 		}
 		verify, err = applier.ApplyFix(ctx, a, x.nodes)
 	} else if err == nil {

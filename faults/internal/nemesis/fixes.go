@@ -21,6 +21,9 @@ import (
 const (
 	fixTimeout         = 30 * time.Second // timeout for applying a fix
 	raiseVerifyTimeout = 2 * time.Second  // timeout for verifying that a resource limit was raised
+	// meterStopTimeout is how long a fix waits for the meter of a fault that it may revert. That meter's last reading can
+	// wait for a stalled node, and would otherwise take the fix for the absence of the fault.
+	meterStopTimeout = time.Second
 )
 
 // A fixApplier is an environment that can apply actions and fixes. Fixes that change an active fault are applied by the
@@ -109,7 +112,7 @@ func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
 // their meters would also see the effect of the fix.
 func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.VerifyFunc, error) {
 	kind, _ := plan.LookupFixKind(x.Kind)
-	n.stopMeasuring(ctx, nil, false)
+	n.stopMeasuring(ctx, nil, false, settleTime)
 	switch {
 	case kind.Effect == plan.RaisesFaultLimit:
 		return n.raiseLimit(ctx, x)
@@ -127,7 +130,8 @@ func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.VerifyFunc, er
 	}
 	if x.Kind != "leader.move" {
 		// The fix changes the nodes' processes, which may also revert the faults on those nodes.
-		n.stopMeasuring(ctx, func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
+		isOnFixedNode := func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }
+		n.stopMeasuring(ctx, isOnFixedNode, true, meterStopTimeout)
 	}
 	if kind.Replaces != "" {
 		if err := n.healFaultsOfKind(ctx, kind.Replaces, x.nodes); err != nil {
@@ -196,10 +200,12 @@ func (n *Nemesis) revokeHandle(l *faultRun) {
 	defer l.changeMu.Unlock()
 }
 
-// stopMeasuring stops measuring each active fault for which match returns true, and waits for the meters to return. A
-// nil match selects all active faults. If alsoWatchdog is set, it also stops checking whether another program reverts
-// these faults.
-func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool, alsoWatchdog bool) {
+// stopMeasuring stops measuring each active fault for which match returns true, and waits up to timeout for each
+// meter. A nil match selects all active faults. If alsoWatchdog is set, it also stops checking whether another program
+// reverts these faults.
+func (n *Nemesis) stopMeasuring(
+	ctx context.Context, match func(*faultRun) bool, alsoWatchdog bool, timeout time.Duration,
+) {
 	n.mu.Lock()
 	var all []*faultHandle
 	for _, l := range n.faultRuns {
@@ -217,7 +223,7 @@ func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool,
 	for _, h := range all {
 		select {
 		case <-h.measureDone:
-		case <-time.After(settleTime): // stop waiting; a slow meter may then measure a little of the change
+		case <-time.After(timeout): // stop waiting; a slow meter may then measure a little of the change
 		case <-ctx.Done():
 		}
 	}
@@ -245,7 +251,7 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.VerifyFunc, 
 	if h == nil {
 		return nil, fmt.Errorf("%s cannot be changed while it is active", x.Fault)
 	}
-	n.stopMeasuring(ctx, func(o *faultRun) bool { return o == l }, true)
+	n.stopMeasuring(ctx, func(o *faultRun) bool { return o == l }, true, settleTime)
 	params := l.Params.Clone()
 	kind, _ := plan.LookupKind(l.Kind)
 	for _, p := range kind.Params {

@@ -109,3 +109,43 @@ func checkFixesOfAnActiveFault(t *testing.T) {
 		}
 	}
 }
+
+// A stalledMeter takes its last reading late, and finds no fault if a fix has been applied by then.
+type stalledMeter struct {
+	*fakeMeter
+	env *fixableEnv
+}
+
+func (m stalledMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	<-ctx.Done()
+	time.Sleep(200 * time.Millisecond)
+	return fault.Reading{Values: map[string]any{"n": 1}}, fault.Answer{Yes: m.env.appliedFixes == nil}, nil
+}
+
+func TestFixWaitsForTheLastReadingOfAStalledNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		env := &fixableEnv{fakeEnv: newFakeEnv()}
+		env.newMeter = func(string) fault.Meter {
+			return stalledMeter{&fakeMeter{env.fakeEnv, fault.Site{Nodes: []string{"n1"}}}, env}
+		}
+		recorder := &eventRecorder{}
+		n := New(t.Context(), env, clock.StartNow(), 1, recorder.emit)
+
+		go n.PlayFixes(t.Context(), []plan.Fix{{ID: "fix1", Kind: "collector.set", At: 3 * time.Second, On: "n1"}})
+		quota := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "n1", Start: time.Second, End: 5 * time.Second}
+		quota.Params = plan.Params{"percent": 50.0, "period_ns": int64(1e8)}
+		if err := n.Play(t.Context(), []plan.Fault{quota}); err != nil {
+			t.Fatal(err)
+		}
+
+		var last run.Bit
+		for _, e := range recorder.events {
+			if e.Type == run.FaultMeasured {
+				last = e.Bit
+			}
+		}
+		if last != run.EffectVerified || env.appliedFixes == nil {
+			t.Errorf("the fault's effect is %q after the fixes %q", last, env.appliedFixes)
+		}
+	})
+}

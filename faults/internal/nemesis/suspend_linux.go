@@ -22,7 +22,7 @@ type SuspendableFault struct {
 
 // TakeOverActiveFaults gives the caller control of all active faults, and stops measuring them.
 func TakeOverActiveFaults(ctx context.Context, n *Nemesis) (all []*SuspendableFault) {
-	n.stopMeasuring(ctx, nil, true)
+	n.stopMeasuring(ctx, nil, true, settleTime)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, l := range n.faultRuns {
