@@ -54,7 +54,7 @@ type Config struct {
 	Election      Duration `json:"election,omitempty"`       // how long a candidate waits for votes before it starts a new election; default: heartbeat
 	Lease         Duration `json:"lease,omitempty"`          // a leader that has not reached a quorum for this long steps down; default: half of heartbeat
 	CommitTimeout Duration `json:"commit_timeout,omitempty"` // how often an idle leader sends the commit index to its followers; default 50ms
-	RPCTimeout    Duration `json:"rpc_timeout,omitempty"`    // timeout of one RPC between nodes; default 10s
+	RPCTimeout    Duration `json:"rpc_timeout,omitempty"`    // a request to another node fails if it makes no progress for this long; default 10s
 	PeerTimeout   Duration `json:"peer_timeout,omitempty"`   // a connection between nodes is closed if bytes stay unacknowledged for this long; default: twice election
 	Timeout       Duration `json:"timeout,omitempty"`        // timeout of one client command; default 5s
 
@@ -65,6 +65,7 @@ type Config struct {
 	SnapshotBytes int `json:"snapshot_bytes,omitempty"` // log size in bytes that also triggers a snapshot, and that is kept after it; the state's size if that is larger; default 64 MiB divided among the shards
 
 	// The following limits apply to each shard separately.
+	MaxInFlight   int `json:"max_in_flight,omitempty"`   // most log entries in flight, and heartbeats for reads to each peer, while they wait for a long link; default 16
 	MaxBatch      int `json:"max_batch,omitempty"`       // largest number of commands in one log entry; default 4096
 	MaxBatchBytes int `json:"max_batch_bytes,omitempty"` // largest size of a log entry in bytes, unless a single command is larger; default 256 KiB
 	MaxQueue      int `json:"max_queue,omitempty"`       // largest number of waiting writes; further ones are refused; default 65536
@@ -174,6 +175,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 8192)
 	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, Duration(30*time.Second))
 	c.TrailingLogs = cmp.Or(c.TrailingLogs, 4096)
+	c.MaxInFlight = cmp.Or(c.MaxInFlight, 16)
 	c.MaxBatch = cmp.Or(c.MaxBatch, 4096)
 	c.MaxBatchBytes = cmp.Or(c.MaxBatchBytes, 256<<10)
 	c.MaxQueue = cmp.Or(c.MaxQueue, 1<<16)
@@ -318,6 +320,7 @@ func (c Config) checkNumbers() (errs []error) {
 		{"codec_bloat", c.CodecBloat, 0, maxPaddingBytes},
 		{"codec_fields", c.CodecFields, 0, maxUnusedFields},
 		{"procs", c.Procs, 0, 1 << 10},
+		{"max_in_flight", c.MaxInFlight, 1, 64},
 		{"max_batch", c.MaxBatch, 1, 1 << 16},
 		{"max_batch_bytes", c.MaxBatchBytes, 1 << 10, 8 << 20},
 		{"max_queue", c.MaxQueue, 1, 1 << 24},

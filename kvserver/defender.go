@@ -173,7 +173,7 @@ func (m *leaderHealthMonitor) handOverGroups(ctx context.Context, groups []*grou
 		drains.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, handOverDrainTimeout-g.store.meteredLog.currentAppendAge())
 			defer cancel()
-			resumes[i], _ = g.writes.suspend(ctx) // on a timeout, the entry in flight gets an unknown outcome
+			resumes[i], _ = g.writes.suspend(ctx) // on a timeout, the entries in flight get an unknown outcome
 		})
 	}
 	drains.Wait()

@@ -4,9 +4,10 @@
 // # Write path
 //
 // The front end reads a connection's pipeline (front.go, internal/resp) and parses it (resp.go, commands.go). The
-// proposer batches all queued writes into one Raft entry (proposer.go, entry.go). Raft stores it (storage.go,
-// internal/logstore) and replicates it (internal/transport), every node applies it (fsm.go, sessions.go), and each
-// command gets its reply. DEL and MSET of several keys are atomic; a pipeline is not.
+// proposer batches all queued writes into one Raft entry (proposer.go, entry.go), and has several entries in flight on a
+// long link (window.go). Raft stores an entry (storage.go, internal/logstore) and replicates it (internal/transport),
+// every node applies it (fsm.go, sessions.go), and each command gets its reply. DEL and MSET of several keys are
+// atomic; a pipeline is not.
 //
 // # Errors
 //

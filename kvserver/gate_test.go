@@ -294,7 +294,10 @@ func TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing(t *testing.T) {
 func TestTimedOutWriteReportsWhetherItMayApply(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}
-	k := startCluster(t, 3, configureCommandTimeout, g.wrap)
+	k := startCluster(t, 3, func(c *Config) {
+		configureCommandTimeout(c)
+		c.MaxInFlight = 1
+	}, g.wrap)
 	lead := k.waitForLeader()
 	g.isolate(k.configs[lead].ID)
 	first, second := make(chan string, 1), make(chan string, 1)

@@ -125,10 +125,16 @@ func (g *group) startRaft() error {
 	g.trans.onAccepted = func(id raft.ServerID, term uint64, sent time.Time) {
 		g.reads.onAccepted(id, term, g.clock.timeAt(sent))
 	}
-	// Raft may call back as soon as it runs, so create the readConfirmer first. The readConfirmer does not use Raft
-	// before this node is the leader.
+	// Raft may call back as soon as it runs, so create the readConfirmer and the proposer first. They do not use
+	// Raft before this node is the leader.
 	g.reads = newReadConfirmer(g.cfg, nil, g.trans, g.redirectReply)
 	g.reads.clock = g.clock
+	g.writes = newProposer(nil, g.cfg, g.fsm.codec, g.redirectReply)
+	g.writes.tracer = g.tracer
+	g.writes.group = uint8(g.shard)
+	g.writes.leaderTerm = g.reads.leaderTerm
+	g.writes.linkDelay = g.trans.LongestLinkDelay
+	g.store.meteredLog.afterStore = g.writes.onStored
 	var running atomic.Pointer[raft.Raft]
 	g.store.meteredLog.beforeStore = func(logs []*raft.Log) {
 		r := running.Load()
@@ -149,14 +155,11 @@ func (g *group) startRaft() error {
 	g.store.stable.RetryTermWrites.Store(true)
 	g.trans.Attach(g.raft)
 	g.reads.raft = g.raft
+	g.writes.raft = g.raft
 	running.Store(g.raft)
 	if err := g.checkPeers(peers); err != nil {
 		return err
 	}
-	g.writes = newProposer(g.raft, g.cfg, g.fsm.codec, g.redirectReply)
-	g.writes.tracer = g.tracer
-	g.writes.group = uint8(g.shard)
-	g.writes.leaderTerm = g.reads.leaderTerm
 	if g.cfg.Downstream != nil {
 		read := func(ops []op, res []result) { g.fsm.read(ops, res, false) }
 		g.writes.cacheWriter = newCacheWriter(g.cfg, read, g.downstreamStats)

@@ -23,6 +23,8 @@ type peerTransport interface {
 	// SetFirstStart records whether this is the group's very first start on this node.
 	SetFirstStart(fresh bool)
 
+	LinkDelay(addr raft.ServerAddress) time.Duration
+	LongestLinkDelay(limit time.Duration) time.Duration
 	HandOver(addr raft.ServerAddress, req *transport.HandOverRequest) error
 	Mute(term uint64)
 	PausedUntil() time.Time
@@ -63,6 +65,7 @@ func (c Config) transportConfig() transport.Config {
 	t := transport.Config{
 		Addr: c.Raft, Groups: c.Shards, Heartbeat: time.Duration(c.Heartbeat),
 		AcceptStaleTerm: c.Bug == bugStaleTermAccepted,
+		MaxInFlight:     c.MaxInFlight,
 		RPCTimeout:      time.Duration(c.RPCTimeout), PeerTimeout: time.Duration(c.PeerTimeout),
 	}
 	for _, p := range c.Peers {

@@ -14,77 +14,11 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A call carries a batch of commands and their results between a client connection and the proposer or the
-// readConfirmer. It completes when all commands have a result, and is then reused.
-type call struct {
-	ops     []op
-	shards  []uint8 // the shard of each op
-	results []result
-
-	finished    atomic.Bool   // set when every op has its result
-	notify      chan struct{} // signaled when finished is set
-	readBatches uint          // counts batches of reads, to choose those whose lock times are sampled
-
-	abandoned atomic.Bool // the client has closed its connection; see Config.DropAbandoned
-
-	// mu guards the following fields. generation counts the uses of the call, so that a late result of an earlier use
-	// is ignored.
-	mu            sync.Mutex
-	generation    uint64
-	unansweredOps int
-	times         stageTimes
-}
-
-// stageTimes holds the trace timestamps of the processing stages that the front end cannot observe itself (see
-// [stages.Record]). The times are 0 if tracing is off.
-type stageTimes struct {
-	queued, proposed, locking, locked, answered int64
-	index                                       uint64 // index of the log entry that holds the call's commands
-}
-
-func newCall(notify chan struct{}) *call { return &call{notify: notify} }
-
-// begin prepares the call for n results, and returns the generation that its pendingOps must carry.
-func (c *call) begin(n int) (gen uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.generation++
-	c.unansweredOps = n
-	clear(c.results[:n])
-	return c.generation
-}
-
-// A pendingOp is a command that waits for its result. It refers to one op in one generation (use) of a call.
-type pendingOp struct {
-	call       *call
-	generation uint64
-	opIndex    int
-	queuedAt   time.Time
-}
-
-// answer sets the command's result, unless it already has one.
-func (o pendingOp) answer(r result) { o.answerWithTimes(r, stageTimes{}) }
-
-// answerWithTimes is like answer, and also records the stage times of a command that was applied.
-func (o pendingOp) answerWithTimes(r result, at stageTimes) {
-	o.call.mu.Lock()
-	defer o.call.mu.Unlock()
-	if o.call.generation != o.generation || o.call.unansweredOps == 0 || o.call.results[o.opIndex].code != 0 {
-		return
-	}
-	o.call.results[o.opIndex] = r
-	at.queued = o.call.times.queued
-	o.call.times = at
-	o.call.unansweredOps--
-	if o.call.unansweredOps == 0 {
-		o.call.finished.Store(true)
-		trySignal(o.call.notify)
-	}
-}
-
-// A proposer batches the writes of all connections into Raft entries. The writes that queue up while one entry is in
-// flight form the next entry. Only one entry is in flight, since more would make batches smaller and lower the
-// throughput.
+// A proposer batches the writes of all connections into Raft entries. The writes that queue up until the [window] allows
+// another entry form that entry.
+//
+// One goroutine proposes the entries, so the log has the order of the queue. Another answers them in that order, each
+// after the state machine has applied it. An entry's outcome does not depend on those of the others in flight.
 type proposer struct {
 	raft          *raft.Raft
 	cfg           Config
@@ -93,8 +27,10 @@ type proposer struct {
 	tracer        *stages.Recorder
 	group         uint8 // the shard number, for trace records
 	codec         *codecState
+	linkDelay     func(atMost time.Duration) time.Duration // see [transport.Mux.LongestLinkDelay]
 	wake          chan struct{}
-	busy          chan struct{} // a semaphore that is held while an entry is in flight, or while writes are suspended
+	drained       chan struct{} // signaled when no entry is in flight any more
+	suspension    chan struct{} // a semaphore that is held while writes are suspended
 	uncommitted   uncommittedSets
 	cacheWriter   *cacheWriter // writes to the downstream cache; nil if there is no cache
 
@@ -102,28 +38,77 @@ type proposer struct {
 	closed      bool
 	queue       []pendingOp
 	queuedBytes int
-	inflight    []pendingOp
+	window      window
+	inflight    []*proposal // oldest first
+	isStoring   bool        // the newest entry has not reached the leader's own disk yet
+	isSuspended bool
 
 	committedEntries, committedCommands atomic.Uint64
 	commitLatency                       histogram
 	shedCounts                          shedCounters
 }
 
+// A proposal is a batch of writes in flight as one log entry.
+type proposal struct {
+	batch []pendingOp
+	ops   []op
+	size  int // an estimate of the encoded size
+
+	takenAt  time.Time
+	future   raft.ApplyFuture // nil if the entry could not be encoded
+	trace    stages.Record
+	stopBugs func()
+}
+
+var proposalPool = sync.Pool{New: func() any { return new(proposal) }}
+
 func newProposer(r *raft.Raft, cfg Config, codec *codecState, redirect func() string) *proposer {
 	return &proposer{
-		raft: r, cfg: cfg, codec: codec, redirectReply: redirect,
-		wake: make(chan struct{}, 1), busy: make(chan struct{}, 1),
+		raft:          r,
+		cfg:           cfg,
+		codec:         codec,
+		redirectReply: redirect,
+		wake:          make(chan struct{}, 1),
+		drained:       make(chan struct{}, 1),
+		suspension:    make(chan struct{}, 1),
+		window:        window{limit: cfg.MaxInFlight},
 	}
 }
 
-// suspend waits for the entry in flight, then refuses writes until resume is called.
+// suspend waits for the entries in flight, then refuses writes until resume is called.
 func (p *proposer) suspend(ctx context.Context) (resume func(), err error) {
 	select {
-	case p.busy <- struct{}{}:
-		return func() { <-p.busy }, nil
+	case p.suspension <- struct{}{}:
 	case <-ctx.Done():
-		return nil, fmt.Errorf("wait for the write in flight: %w", context.Cause(ctx))
+		return nil, fmt.Errorf("wait for another handover: %w", context.Cause(ctx))
 	}
+	resume = func() {
+		p.setSuspended(false)
+		<-p.suspension
+	}
+
+	for p.setSuspended(true); p.numInFlight() > 0; {
+		select {
+		case <-p.drained:
+		case <-ctx.Done():
+			resume()
+			return nil, fmt.Errorf("wait for the writes in flight: %w", context.Cause(ctx))
+		}
+	}
+	return resume, nil
+}
+
+func (p *proposer) setSuspended(isSuspended bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.isSuspended = isSuspended
+	trySignal(p.wake)
+}
+
+func (p *proposer) numInFlight() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.inflight)
 }
 
 // submit queues all of c.ops or none. If it returns "", the call will be answered. Otherwise nothing was queued, and
@@ -149,6 +134,7 @@ func (p *proposer) submit(c *call) (errReply string) {
 	if p.cfg.Bug == bugDirtyRead {
 		p.uncommitted.recordSets(c.ops)
 	}
+	wasEmpty := len(p.queue) == 0
 	gen := c.begin(len(c.ops))
 	c.times = stageTimes{queued: p.tracer.At(now)}
 	for i := range c.ops {
@@ -156,120 +142,190 @@ func (p *proposer) submit(c *call) (errReply string) {
 	}
 	p.queuedBytes += size
 	p.mu.Unlock()
-	trySignal(p.wake)
+	if wasEmpty { // otherwise run already waits for the window
+		trySignal(p.wake)
+	}
 	return ""
 }
 
-// run proposes queued writes until ctx ends. It returns only after Raft has returned the outcome of the entry in
+// run proposes queued writes until ctx ends. It returns only after Raft has returned the outcomes of the entries in
 // flight; server.stop answers the remaining writes.
 func (p *proposer) run(ctx context.Context) {
-	var entry []op
-	for {
+	proposed := make(chan *proposal, p.window.limit)
+	var answerer sync.WaitGroup
+	answerer.Go(func() {
+		for entry := range proposed {
+			p.answer(entry)
+		}
+	})
+	defer answerer.Wait()
+	defer close(proposed)
+
+	var timer sendTimer
+	for ctx.Err() == nil {
+		encoder := p.codec.active.Load()
+		entry, wait := p.takeBatch(encoder)
+		if entry != nil {
+			p.propose(entry, encoder)
+			proposed <- entry
+			continue
+		}
+
 		select {
 		case <-ctx.Done():
-			return
 		case <-p.wake:
-		}
-		// Check ctx before takeBatch: a batch that was taken must be proposed, because the next takeBatch discards it.
-		for ctx.Err() == nil {
-			encoder := p.codec.active.Load()
-			batch := p.takeBatch(&entry, encoder)
-			if len(batch) == 0 {
-				break
-			}
-			p.propose(batch, entry, encoder)
+		case <-timer.after(wait):
 		}
 	}
 }
 
-// takeBatch moves commands from the head of the queue to the batch in flight, up to the batch limits. It returns that
-// batch and stores its ops in entry.
-func (p *proposer) takeBatch(entry *[]op, encoder *entryEncoder) []pendingOp {
-	clear(*entry)
-	*entry = (*entry)[:0]
+// onStored is called after each write to this node's log.
+func (p *proposer) onStored() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	clear(p.inflight)
-	p.inflight = p.inflight[:0]
-	p.shed(time.Now())
-	bytes := 0
-	batchBytes := 0
-	n := 0
-	for _, s := range p.queue {
-		if len(p.inflight) >= p.cfg.MaxBatch || batchBytes >= p.cfg.MaxBatchBytes {
-			break
-		}
-		weight := encoder.sizeEstimate(&s.call.ops[s.opIndex])
-		if batchBytes+weight > p.cfg.MaxBatchBytes && len(p.inflight) > 0 {
-			break
-		}
-		n++
-		batchBytes += weight
-		bytes += s.call.ops[s.opIndex].size()
-		p.inflight = append(p.inflight, s)
-		*entry = append(*entry, s.call.ops[s.opIndex])
+
+	p.isStoring = false
+	if len(p.queue) > 0 {
+		trySignal(p.wake)
 	}
-	rest := copy(p.queue, p.queue[n:])
-	clear(p.queue[rest:])
-	p.queue = p.queue[:rest]
-	p.queuedBytes -= bytes
-	return p.inflight
 }
 
-// propose encodes ops as one entry, waits for its outcome, and answers the batch.
-func (p *proposer) propose(batch []pendingOp, ops []op, encoder *entryEncoder) {
-	select {
-	case p.busy <- struct{}{}:
-		defer func() { <-p.busy }()
+// takeBatch returns the next entry. If there is none, wait is when to try again, or 0 to wait for p.wake.
+func (p *proposer) takeBatch(encoder *entryEncoder) (entry *proposal, wait time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+
+	switch {
+	case len(p.queue) == 0:
+		return nil, 0
+	case p.window.isEmpty() && p.isSuspended:
+		p.refuseQueue("UNAVAIL leadership is being transferred")
+		return nil, 0
+	case p.window.isEmpty():
+	case p.isSuspended, p.isStoring, p.window.isFull(), p.hasMaxBytesInFlight():
+		return nil, 0 // the writes stay in the queue, where they can still be shed or refused
 	default:
-		p.refuse(batch, "UNAVAIL leadership is being transferred")
-		return
-	}
-	start := time.Now()
-	size := 8
-	for i := range ops {
-		size += encoder.sizeEstimate(&ops[i])
-	}
-	// Raft's log cache keeps the buffer, so it must not be reused here.
-	entry, err := p.codec.encode(encoder, ops, size)
-	if err != nil {
-		p.refuse(batch, "ERR "+err.Error())
-		return
-	}
-	encoded := p.tracer.Now()
-	f := p.raft.Apply(entry, time.Duration(p.cfg.Timeout))
-	end := p.injectProposalBugs(batch, ops, entry)
-	err = f.Error()
-	end()
-	if err == nil {
-		res := f.Response().([]result)
-		p.commitLatency.record(time.Since(start))
-		p.committedEntries.Add(1)
-		p.committedCommands.Add(uint64(len(res)))
-		at := stageTimes{proposed: p.tracer.At(start), answered: p.tracer.Now(), index: f.Index()}
-		p.tracer.Note(&stages.Record{
-			Kind: stages.Encode, Group: p.group, Peer: stages.NoPeer, N: uint32(len(entry)), A: f.Index(), B: f.Index(),
-			T: [9]int64{stages.EncodeBegun: at.proposed, stages.EncodeDone: encoded},
-		})
-		if p.cacheWriter != nil {
-			p.cacheWriter.enqueue(batch, ops, res, at)
-			return
+		if wait = p.window.waitTime(now, p.linkDelay(p.window.typicalLatency())); wait > 0 {
+			return nil, wait
 		}
-		p.mu.Lock()
-		for i, s := range batch {
-			s.answerWithTimes(res[i], at)
-		}
-		p.mu.Unlock()
-		return
 	}
-	p.refuse(batch, p.replyForApplyError(err))
+
+	if p.shed(now); len(p.queue) == 0 {
+		return nil, 0
+	}
+	entry = p.dequeue(encoder)
+	entry.takenAt = now
+	p.window.recordSend(now)
+	p.inflight = append(p.inflight, entry)
+	p.isStoring = true
+	return entry, 0
 }
 
-func (p *proposer) refuse(batch []pendingOp, text string) {
+// hasMaxBytesInFlight limits the commands that exceed Config.MaxBatchBytes by themselves. The caller holds mu.
+func (p *proposer) hasMaxBytesInFlight() bool {
+	size := 0
+	for _, entry := range p.inflight {
+		size += entry.size
+	}
+	return size >= p.window.limit*p.cfg.MaxBatchBytes
+}
+
+// dequeue removes commands from the head of the queue, up to the batch limits. The caller holds mu.
+func (p *proposer) dequeue(encoder *entryEncoder) *proposal {
+	entry := proposalPool.Get().(*proposal)
+	for _, s := range p.queue {
+		command := &s.call.ops[s.opIndex]
+		size := encoder.sizeEstimate(command)
+		isFull := len(entry.batch) >= p.cfg.MaxBatch || entry.size+size > p.cfg.MaxBatchBytes
+		if isFull && len(entry.batch) > 0 {
+			break
+		}
+
+		entry.batch = append(entry.batch, s)
+		entry.ops = append(entry.ops, *command)
+		entry.size += size
+		p.queuedBytes -= command.size()
+	}
+	p.queue = slices.Delete(p.queue, 0, len(entry.batch))
+	return entry
+}
+
+// propose encodes an entry, and passes it to Raft.
+func (p *proposer) propose(entry *proposal, encoder *entryEncoder) {
+	const headerBytes = 8
+
+	// Raft's log cache keeps the buffer, so it must not be reused here.
+	data, err := p.codec.encode(encoder, entry.ops, headerBytes+entry.size)
+	if err != nil {
+		entry.refuse("ERR " + err.Error())
+		return
+	}
+	entry.trace = stages.Record{
+		Kind:  stages.Encode,
+		Group: p.group,
+		Peer:  stages.NoPeer,
+		N:     uint32(len(data)),
+		T:     [9]int64{stages.EncodeBegun: p.tracer.At(entry.takenAt), stages.EncodeDone: p.tracer.Now()},
+	}
+
+	entry.future = p.raft.Apply(data, time.Duration(p.cfg.Timeout))
+	entry.stopBugs = p.injectProposalBugs(entry.batch, entry.ops, data)
+}
+
+// answer waits for the outcome of the oldest entry in flight, and answers its writes.
+func (p *proposer) answer(entry *proposal) {
+	isApplied := false
+	if entry.future != nil {
+		err := entry.future.Error()
+		entry.stopBugs()
+		if isApplied = err == nil; isApplied {
+			p.answerApplied(entry)
+		} else {
+			entry.refuse(p.replyForApplyError(err))
+		}
+	}
+
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, s := range batch {
-		s.answer(errorResult(text))
+	p.inflight = slices.Delete(p.inflight, 0, 1)
+	p.window.recordOutcome(entry.takenAt, time.Now(), isApplied)
+	if p.isSuspended && p.window.isEmpty() {
+		trySignal(p.drained)
+	}
+	if len(p.queue) > 0 {
+		trySignal(p.wake)
+	}
+	p.mu.Unlock()
+
+	clear(entry.batch)
+	clear(entry.ops)
+	*entry = proposal{batch: entry.batch[:0], ops: entry.ops[:0]}
+	proposalPool.Put(entry)
+}
+
+func (p *proposer) answerApplied(entry *proposal) {
+	results, index := entry.future.Response().([]result), entry.future.Index()
+	p.commitLatency.record(time.Since(entry.takenAt))
+	p.committedEntries.Add(1)
+	p.committedCommands.Add(uint64(len(results)))
+
+	at := stageTimes{proposed: p.tracer.At(entry.takenAt), answered: p.tracer.Now(), index: index}
+	entry.trace.A, entry.trace.B = index, index
+	p.tracer.Note(&entry.trace)
+
+	if p.cacheWriter != nil {
+		p.cacheWriter.enqueue(entry.batch, entry.ops, results, at)
+		return
+	}
+	for i, s := range entry.batch {
+		s.answerWithTimes(results[i], at)
+	}
+}
+
+// refuse answers each write that has no answer yet with an error.
+func (e *proposal) refuse(reply string) {
+	for _, s := range e.batch {
+		s.answer(errorResult(reply))
 	}
 }
 
@@ -308,9 +364,11 @@ func (p *proposer) failTimedOut(now time.Time) {
 	limit := now.Add(-time.Duration(p.cfg.Timeout))
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, s := range p.inflight {
-		if s.queuedAt.Before(limit) {
-			s.answer(errorResult("UNKNOWN no answer from a quorum within " + p.cfg.Timeout.String()))
+	for _, entry := range p.inflight {
+		for _, s := range entry.batch {
+			if s.queuedAt.Before(limit) {
+				s.answer(errorResult("UNKNOWN no answer from a quorum within " + p.cfg.Timeout.String()))
+			}
 		}
 	}
 	n := 0
@@ -349,8 +407,8 @@ func (p *proposer) failAfterResign() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refuseQueue(redirect)
-	for _, s := range p.inflight {
-		s.answer(errorResult("UNKNOWN the leader stepped down before the write was committed"))
+	for _, entry := range p.inflight {
+		entry.refuse("UNKNOWN the leader stepped down before the write was committed")
 	}
 }
 
@@ -367,7 +425,7 @@ func (p *proposer) refuseQueue(reply string) {
 func (p *proposer) failInflight() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, s := range p.inflight {
-		s.answer(errorResult("UNKNOWN server shut down before a quorum answered"))
+	for _, entry := range p.inflight {
+		entry.refuse("UNKNOWN server shut down before a quorum answered")
 	}
 }

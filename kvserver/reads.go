@@ -39,8 +39,9 @@ import (
 // sent before the read began, whose sender may have been deposed since.
 // TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat shows it returning nil on a leader whose successor has already
 // acknowledged a write. Therefore the readConfirmer sends the heartbeats of (2) itself. They are ordinary Raft
-// heartbeats on Raft's own transport, sent one at a time to each peer, and each confirms all reads that arrived before
-// it was sent. They need neither Raft's main loop nor the disk, so a slow fsync does not delay reads.
+// heartbeats on Raft's own transport, and each confirms all reads that arrived before it was sent. Several may be in
+// flight to a peer (see [window]). Each remembers its own term and its own last read, so (2) holds in whatever order
+// they are answered. They need neither Raft's main loop nor the disk, so a slow fsync does not delay reads.
 //
 // To know that it leads term T, a node reads its term, its role, and its term again. Raft leaves the leader role before
 // it changes the term (setState comes before setCurrentTerm: raft@v1.8.0 raft.go:334, 369, 1482, 1690, 1868), and
@@ -105,6 +106,19 @@ type peerState struct {
 	removed            chan struct{} // closed when the peer is no longer a voter
 	confirmedSeq       uint64        // the peer has confirmed all reads up to this sequence number
 	lastAcceptedSentAt time.Time     // send time of the newest message that the peer has accepted in this term
+
+	window         window    // of the heartbeats in flight
+	furtherLoops   int       // the number of heartbeatLoops besides the first
+	needsHeartbeat bool      // a read has arrived since the last heartbeat, or that heartbeat failed
+	retryAt        time.Time // no heartbeat is sent before this time, after one has failed
+}
+
+// requestHeartbeat wakes a heartbeatLoop of the peer, unless one already waits for the window.
+func (p *peerState) requestHeartbeat() {
+	if !p.needsHeartbeat {
+		p.needsHeartbeat = true
+		trySignal(p.wake)
+	}
 }
 
 func newReadConfirmer(c Config, r *raft.Raft, t peerTransport, redirect func() string) *readConfirmer {
@@ -135,9 +149,10 @@ func (c *readConfirmer) setVoters(voters []Peer) {
 			continue
 		}
 		p := &peerState{Peer: v, wake: make(chan struct{}, 1), removed: make(chan struct{})}
+		p.window.limit = c.cfg.MaxInFlight
 		c.peers = append(c.peers, p)
 		c.newPeers = append(c.newPeers, p)
-		trySignal(p.wake)
+		p.requestHeartbeat()
 	}
 	for _, p := range old {
 		close(p.removed)
@@ -209,7 +224,7 @@ func (c *readConfirmer) confirm(s pendingOp) (serveNow bool, errReply string) {
 	c.waiting = append(c.waiting, s)
 	c.waitingSeqs = append(c.waitingSeqs, c.lastSeq)
 	for _, p := range c.peers {
-		trySignal(p.wake)
+		p.requestHeartbeat()
 	}
 	return false, ""
 }
@@ -303,70 +318,6 @@ func (c *readConfirmer) onAccepted(id raft.ServerID, term uint64, sent time.Time
 			p.lastAcceptedSentAt = sent
 		}
 	}
-}
-
-// heartbeatLoop confirms reads with one peer until ctx ends or the peer is removed.
-func (c *readConfirmer) heartbeatLoop(ctx context.Context, p *peerState) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-p.removed:
-			return
-		case <-p.wake:
-		}
-		if c.sendHeartbeat(p) {
-			continue
-		}
-		// The peer is unreachable, but the others may form a quorum. Retry as long as reads are waiting.
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(10 * time.Millisecond):
-		}
-		c.mu.Lock()
-		if len(c.waiting) > 0 {
-			trySignal(p.wake)
-		}
-		c.mu.Unlock()
-	}
-}
-
-// sendHeartbeat sends p one heartbeat for all reads that have arrived. It returns false if the heartbeat failed and
-// should be retried.
-func (c *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
-	c.mu.Lock()
-	term := c.term
-	upTo := c.lastSeq
-	idle := len(c.waiting) == 0 || upTo == p.confirmedSeq
-	c.sentSeq = upTo
-	c.mu.Unlock()
-	if idle {
-		return true
-	}
-	// A heartbeat confirms only reads that arrived before it was sent (condition 2 in the comment of readConfirmer).
-	// The heartbeat counts as sent after this check of the term.
-	if currentTerm, ok := c.leaderTerm(); !ok || currentTerm != term {
-		c.onLeadershipLost(term)
-		return true
-	}
-	req := raft.AppendEntriesRequest{RPCHeader: c.header, Term: term}
-	var resp raft.AppendEntriesResponse
-	if err := c.trans.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), &req, &resp); err != nil {
-		return false
-	}
-	c.heartbeatsSent.Add(1)
-	if resp.Term > term {
-		c.onLeadershipLost(term)
-		return true
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if resp.Success && c.term == term {
-		p.confirmedSeq = max(p.confirmedSeq, upTo)
-		c.releaseConfirmed()
-	}
-	return resp.Success
 }
 
 // onLeadershipLost refuses the reads that wait for a confirmation in term.

@@ -234,7 +234,7 @@ func (s *server) run(ctx context.Context) error {
 	return errors.Join(err, s.close())
 }
 
-// stop ends client service so that every command gets a reply. Queued commands are refused, the entry in flight gets a
+// stop ends client service so that every command gets a reply. Queued commands are refused, the entries in flight get a
 // grace period to commit, and commands that remain after Raft has shut down get UNKNOWN.
 //
 // At shutdown Raft completes every future, with one exception: it may drop an entry that is committed but has not yet

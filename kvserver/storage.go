@@ -58,6 +58,7 @@ func openStorage(
 type meteredLog struct {
 	raft.LogStore
 	beforeStore func([]*raft.Log)      // if not nil, called with the entries before they are stored
+	afterStore  func()                 // if not nil, called when an append has ended
 	shouldRetry func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
 	tracer      *stages.Recorder
 	group       uint8 // the shard number, for trace records
@@ -98,6 +99,9 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 	m.appendNS.Add(uint64(took))
 	m.appends.Add(1)
 	m.appendStart.Store(0)
+	if m.afterStore != nil {
+		m.afterStore()
+	}
 	m.storeLatency.record(took)
 	if synced, ok := m.diskTimes.Fsync(); ok {
 		m.fsyncLatency.record(synced)

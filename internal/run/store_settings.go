@@ -10,6 +10,8 @@ type StoreSettings struct {
 	BuiltIn  bool             `json:"built_in"`
 	Detector FailureDetector  `json:"failure_detector,omitzero"` // zero if it is unknown
 	Changed  []ChangedSetting `json:"changed_settings,omitempty"`
+	// Caveat says how the store differs from a system that a reader might take it for.
+	Caveat string `json:"caveat,omitempty"`
 }
 
 // A FailureDetector describes how long a store waits for a silent leader before it starts a failover.

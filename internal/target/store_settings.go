@@ -45,7 +45,7 @@ func groupSettings(group string, spec plan.Target) run.StoreSettings {
 	k, _ := LookupKind(spec.Kind)
 	store := run.StoreSettings{
 		Group: group, Kind: spec.Kind, BuiltIn: len(k.Settings) > 0,
-		Changed: k.ChangedSettings(spec.Config, spec.Nodes),
+		Changed: k.ChangedSettings(spec.Config, spec.Nodes), Caveat: k.Caveat,
 	}
 	if k.Detector != nil {
 		store.Detector = k.Detector(k.WithDefaults(spec.Config))

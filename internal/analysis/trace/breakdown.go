@@ -182,7 +182,7 @@ func (n *Records) attributedStages(s *RequestTrace) []Stage {
 }
 
 // expandProposalQueue returns the stages of a request, with the time in the proposal queue replaced by the stages of
-// the previous log entry. A Raft group replicates one entry at a time, so a queued request waits for that entry.
+// the previous log entry. A queued request waits until that entry is committed or, on a long link, is far enough ahead.
 func (n *Records) expandProposalQueue(s *RequestTrace) []Stage {
 	i := slices.IndexFunc(s.Stages, func(st Stage) bool { return st.Name == "proposal queue" })
 	if i < 0 {

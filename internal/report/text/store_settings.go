@@ -48,6 +48,9 @@ func storeSentences(store run.StoreSettings) []string {
 	if len(store.Changed) == 0 {
 		sentences = append(sentences, "All settings are the store's defaults.")
 	}
+	if store.Caveat != "" {
+		sentences = append(sentences, store.Caveat)
+	}
 	return sentences
 }
 

@@ -58,6 +58,8 @@ type Kind struct {
 	FailoverTime func(config map[string]string) time.Duration
 	// Detector returns the store's failure detector for config, which includes the defaults. It may be nil.
 	Detector func(config map[string]string) run.FailureDetector
+	// Caveat is [run.StoreSettings.Caveat].
+	Caveat string
 	// Overrides lists each setting that brownout takes away from the store's own default, be it in Settings, on the
 	// command line or in a file. Addresses, paths, logins and logging are left out. config includes the defaults. The
 	// field may be nil.

@@ -17,6 +17,7 @@ var Kind = kind.Kind{
 	Doc:      "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, CacheSettings: cacheSettings, Check: checkSettings, AdminPaths: adminPaths,
 	Guarantees: guarantees, FailoverTime: failoverTime, Detector: detector, WhyUnsupported: refusalReason,
+	Caveat: libraryCaveat,
 	Actions: []string{
 		"leader.move", "member.add", "member.remove", "store.snapshot", "store.compact", "store.defragment",
 	},
@@ -119,8 +120,8 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "rpc_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
-		Default: "10s", Doc: "the time limit for one request from a node to another node. A snapshot gets this " +
-			"time for each 256 KiB",
+		Default: "10s", Doc: "how long a request from a node to another node may make no progress. A large " +
+			"message or a snapshot may take any time while its bytes arrive",
 	},
 	{
 		Name: "peer_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
@@ -216,6 +217,16 @@ var settings = []kind.Setting{
 	{
 		Name: "max_batch", Min: 1, Max: 1 << 16, Default: "4096",
 		Doc: "the maximum number of writes that the leader combines into one log entry",
+	},
+	{
+		Name: "max_in_flight", Min: 1, Max: 64, Default: "16",
+		Doc: "the maximum number of log entries that the leader has in flight, and of heartbeats for reads to each " +
+			"follower. It uses more than one only while they wait for a long link. 1 turns pipelining off",
+	},
+	{
+		Name: "leader_write", Type: kind.Enum, Choices: []string{"parallel", "first"}, Default: "parallel",
+		Doc: "when the leader writes its own log: in `parallel` with sending to its followers, or `first`, as " +
+			"plain hashicorp/raft does",
 	},
 	{
 		Name: "procs", Min: 0, Max: 1 << 10, Default: "0",
