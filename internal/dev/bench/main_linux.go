@@ -3,7 +3,8 @@
 //
 // Each replicated system runs three nodes in network namespaces behind one switch, with a namespace for the clients.
 // All systems stay up, and one is under load at a time. Every round measures all systems; the report has the median and
-// range of the ratios within a round. Absolute numbers hold only for that host and time.
+// range of the ratios within a round. Absolute numbers hold only for that host and time. faults_linux.go adds the
+// latency under faults.
 package main
 
 import (
@@ -34,6 +35,15 @@ const (
 	valueSize = 256
 	maxConns  = 16 // connections that the clients share, unless each client has its own
 )
+
+// These name kvserver with its default settings, and without pipelining.
+const (
+	ourName         = "brownout"
+	oneInFlightName = "one in flight"
+)
+
+// minSpeedupOfPipelining is the share of the throughput with one entry in flight that kvserver must keep in each case.
+const minSpeedupOfPipelining = 0.95
 
 func main() {
 	if filepath.Base(os.Args[0]) == "etcd" {
@@ -128,6 +138,13 @@ func runBenchmarks(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(*dir)) }()
+
+	// The runs under faults come first, while no other system is up.
+	faults := &faultBench{brownout: *brownout, dir: *dir, withEtcd: !slices.Contains(skipped, "etcd")}
+	if err := faults.measure(ctx, *rounds, wanted); err != nil {
+		return err
+	}
+
 	n, err := newNetwork(ctx, 3)
 	if err != nil {
 		return err
@@ -135,14 +152,14 @@ func runBenchmarks(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, n.close()) }()
 
 	var systems []system
+	oneInFlight := kvserverVariant{name: oneInFlightName, binary: *brownout, portOffset: 200, maxInFlight: 1}
 	for _, candidate := range []struct {
 		name  string
 		start func(context.Context) (system, error)
 	}{
-		{"brownout", func(ctx context.Context) (system, error) {
-			return startBrownout(ctx, n, "brownout", *brownout, *dir, 0)
-		}},
-		{"before", func(ctx context.Context) (system, error) { return startBrownout(ctx, n, "before", *against, *dir, 100) }},
+		{ourName, kvserverVariant{name: ourName, binary: *brownout}.starter(n, *dir)},
+		{oneInFlightName, oneInFlight.starter(n, *dir)},
+		{"before", kvserverVariant{name: "before", binary: *against, portOffset: 100}.starter(n, *dir)},
 		{"etcd", func(ctx context.Context) (system, error) { return startEtcd(ctx, n, *dir) }},
 		{"redis", func(ctx context.Context) (system, error) { return startRedis(ctx, n, *dir) }},
 	} {
@@ -170,7 +187,7 @@ func runBenchmarks(ctx context.Context) (err error) {
 			}
 		}
 	}
-	return m.report()
+	return errors.Join(m.report(), faults.report())
 }
 
 // A benchRunner puts load on the systems and collects the measurements.
@@ -326,7 +343,11 @@ func (r *benchRunner) report() error {
 			tail := ratiosByRound(ours, g,
 				func(a, b sample) float64 { return float64(a.Quantile(0.99)) / float64(b.Quantile(0.99)) })
 			goal := ""
-			if want, ok := p.minSpeedup[s.name()]; ok {
+			want := p.minSpeedup[s.name()]
+			if s.name() == oneInFlightName {
+				want = minSpeedupOfPipelining
+			}
+			if want > 0 {
 				goal = fmt.Sprintf("≥ %gx: ", want) + goalStatus(median(faster) >= want, &missed)
 			}
 			if p.p99Reference == s.name() {

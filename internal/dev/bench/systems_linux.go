@@ -100,25 +100,35 @@ func (s *respSystem) command(ctx context.Context, addr string, args ...string) (
 	return line, err
 }
 
-// startBrownout starts a kvserver cluster under the given name. portOffset is added to the default ports.
-func startBrownout(ctx context.Context, n *network, name, binary, dir string, portOffset int) (system, error) {
-	binary, err := filepath.Abs(binary)
+// A kvserverVariant is one of the kvserver clusters that are compared.
+type kvserverVariant struct {
+	name, binary string
+	portOffset   int // added to the default ports
+	maxInFlight  int // 0 for the default
+}
+
+func (v kvserverVariant) starter(n *network, dir string) func(context.Context) (system, error) {
+	return func(ctx context.Context) (system, error) { return v.start(ctx, n, dir) }
+}
+
+func (v kvserverVariant) start(ctx context.Context, n *network, dir string) (system, error) {
+	binary, err := filepath.Abs(v.binary)
 	if err != nil {
 		return nil, err
 	}
-	s := &respSystem{n: n, systemName: name}
+	s := &respSystem{n: n, systemName: v.name}
 	var peers []kvserver.Peer
 	for i, a := range n.addrs {
 		peers = append(peers, kvserver.Peer{
-			ID: fmt.Sprint("n", i+1), Raft: fmt.Sprint(a, ":", 7000+portOffset),
-			Client: fmt.Sprint(a, ":", 6379+portOffset),
+			ID: fmt.Sprint("n", i+1), Raft: fmt.Sprint(a, ":", 7000+v.portOffset),
+			Client: fmt.Sprint(a, ":", 6379+v.portOffset),
 		})
 	}
 	for i, p := range peers {
-		home := filepath.Join(dir, name, p.ID)
+		home := filepath.Join(dir, v.name, p.ID)
 		config, err := json.Marshal(kvserver.Config{
 			ID: p.ID, Dir: filepath.Join(home, "data"), Client: p.Client, Raft: p.Raft, Peers: peers, Kick: i == 0,
-			LogLevel: "warn",
+			LogLevel: "warn", MaxInFlight: v.maxInFlight,
 		})
 		if err != nil {
 			return nil, err
