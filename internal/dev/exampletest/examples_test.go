@@ -126,6 +126,7 @@ var examples = []example{
 	{file: "sweep/election-timeout.yaml", software: "etcd", command: "sweep"},
 	{file: "sweep/leader-disk.yaml", software: kvserver, command: "sweep"},
 	{file: "sweep/leader-disk-grid.yaml", software: kvserver, command: "sweep"},
+	{file: "sweep/pipelining.yaml", software: kvserver, command: "sweep"},
 	{file: "sweep/retry-storm-map.yaml", software: kvserver, command: "sweep"},
 	{file: "sweep/saturation.yaml", software: kvserver, command: "sweep"},
 	{file: "sweep/xinda-delay.yaml", software: "etcd", command: "sweep"},

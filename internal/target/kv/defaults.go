@@ -9,7 +9,8 @@ import (
 
 // libraryCaveat keeps a reader from taking kvserver's curves for those of its Raft library.
 const libraryCaveat = "kvserver is not plain hashicorp/raft: its leader replicates during its own fsync, pipelines on " +
-	"long links, and confirms reads without its disk. leader_write: first and max_in_flight: 2 come closest."
+	"long links, and confirms reads without its disk. " +
+	"The settings leader_write: first, max_in_flight: 2 and log: bolt come closest."
 
 // detector implements [kind.Kind.Detector]. A follower checks its last contact with the leader at random intervals of
 // up to twice the setting, so it may notice the silence only after three times the setting.
