@@ -192,3 +192,18 @@ func TestEachReadInAMessageGetsANewDeadline(t *testing.T) {
 		t.Errorf("the reads had deadlines %v, want %v, and none at the end", conn.reads, want)
 	}
 }
+
+func TestReceiverDropsTheRequestsOfAClosedConnectionIfRaftIsStalled(t *testing.T) {
+	receiver := newTestPeer(t, 20*time.Millisecond)
+	conn, err := net.Dial("tcp", string(receiver.addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "accepted connection", func() bool { return receiver.NumConns() == 1 })
+
+	_, err = conn.Write(appendFrame(receiver.handshake(), frame{id: 1, kind: kindAppend}, "", makeAppendRequest(2, 4, 1)))
+	if err = errors.Join(err, conn.Close()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "end of the connection's goroutines", func() bool { return receiver.NumConns() == 0 })
+}

@@ -2,11 +2,13 @@ package transport
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -50,6 +52,10 @@ type inboundConn struct {
 	wg     sync.WaitGroup
 	queues []chan queuedAppend // one for each Raft group, created on the group's first request
 
+	// abandoned is closed one RPC timeout after the connection. Requests that Raft has not taken by then are dropped, or
+	// a node with a hung disk would keep those of every connection that its leader has tried.
+	abandoned <-chan struct{}
+
 	mu  sync.Mutex
 	out []byte
 }
@@ -66,16 +72,23 @@ type queuedAppend struct {
 const maxQueuedAppends = 512
 
 func (l *Mux) serveConn(conn net.Conn) error {
+	ctx, abandon := context.WithCancel(l.ctx)
+	defer abandon()
+
 	in := &inboundConn{
-		mux:    l,
-		conn:   conn,
-		source: messageReader{conn: conn, timeout: l.rpcTimeout},
-		queues: make([]chan queuedAppend, len(l.Groups)),
+		mux:       l,
+		abandoned: ctx.Done(),
+		conn:      conn,
+		source:    messageReader{conn: conn, timeout: l.rpcTimeout},
+		queues:    make([]chan queuedAppend, len(l.Groups)),
 	}
 	in.r = bufio.NewReaderSize(&in.source, firstReadSize)
-	defer in.wg.Wait()
-	defer conn.Close()
-	defer in.closeQueues()
+	defer func() {
+		in.closeQueues()
+		conn.Close()
+		defer time.AfterFunc(l.rpcTimeout, abandon).Stop()
+		in.wg.Wait()
+	}()
 
 	if err := in.readHandshake(); err != nil {
 		return err
@@ -225,7 +238,7 @@ func (in *inboundConn) handleAppend(
 	if !g.adoptStaleAppend(req) {
 		g.normalizeAppend(req)
 	}
-	resp, err := g.callRaft(raft.RPC{Command: req, RespChan: respond}, respond)
+	resp, err := in.callRaft(g, raft.RPC{Command: req, RespChan: respond}, respond)
 	if err != nil {
 		return err
 	}
@@ -259,11 +272,11 @@ func (in *inboundConn) traceReceive(q queuedAppend) {
 }
 
 // callRaft passes a request to Raft's main loop, and returns the response.
-func (g *Group) callRaft(rpc raft.RPC, respond <-chan raft.RPCResponse) (raft.RPCResponse, error) {
+func (in *inboundConn) callRaft(g *Group, rpc raft.RPC, respond <-chan raft.RPCResponse) (raft.RPCResponse, error) {
 	select {
 	case g.rpcCh <- rpc:
 		return g.awaitResponse(respond)
-	case <-g.ctx.Done():
+	case <-in.abandoned:
 		return raft.RPCResponse{}, raft.ErrTransportShutdown
 	}
 }
@@ -281,7 +294,7 @@ func (g *Group) awaitResponse(respond <-chan raft.RPCResponse) (raft.RPCResponse
 
 // dispatchToRaft passes a request to Raft's main loop and sends the reply.
 func (in *inboundConn) dispatchToRaft(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse) error {
-	resp, err := in.mux.Groups[f.group].callRaft(rpc, respond)
+	resp, err := in.callRaft(in.mux.Groups[f.group], rpc, respond)
 	if err != nil {
 		return err
 	}
