@@ -87,7 +87,8 @@ func (p *proposer) suspend(ctx context.Context) (resume func(), err error) {
 		<-p.suspension
 	}
 
-	for p.setSuspended(true); p.numInFlight() > 0; {
+	p.setSuspended(true)
+	for p.numInFlight() > 0 {
 		select {
 		case <-p.drained:
 		case <-ctx.Done():
@@ -206,12 +207,14 @@ func (p *proposer) takeBatch(encoder *entryEncoder) (entry *proposal, wait time.
 	case p.isSuspended, p.isStoring, p.window.isFull(), p.hasMaxBytesInFlight():
 		return nil, 0 // the writes stay in the queue, where they can still be shed or refused
 	default:
-		if wait = p.window.waitTime(now, p.linkDelay(p.window.typicalLatency())); wait > 0 {
+		wait = p.window.waitTime(now, p.linkDelay(p.window.typicalLatency()))
+		if wait > 0 {
 			return nil, wait
 		}
 	}
 
-	if p.shed(now); len(p.queue) == 0 {
+	p.shed(now)
+	if len(p.queue) == 0 {
 		return nil, 0
 	}
 	entry = p.dequeue(encoder)
@@ -279,7 +282,8 @@ func (p *proposer) answer(entry *proposal) {
 	if entry.future != nil {
 		err := entry.future.Error()
 		entry.stopBugs()
-		if isApplied = err == nil; isApplied {
+		isApplied = err == nil
+		if isApplied {
 			p.answerApplied(entry)
 		} else {
 			entry.refuse(p.replyForApplyError(err))

@@ -40,7 +40,8 @@ func TestWindowLatencyIgnoresFailuresAndAShortStall(t *testing.T) {
 	now := time.Now()
 	w := window{limit: 1}
 	record := func(latency time.Duration, isAnswered bool) {
-		if w.recordSend(now); !w.isFull() || w.isEmpty() {
+		w.recordSend(now)
+		if !w.isFull() || w.isEmpty() {
 			t.Fatal("a window of one is not full with one message")
 		}
 		w.recordOutcome(now, now.Add(latency), isAnswered)
