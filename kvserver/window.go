@@ -23,6 +23,7 @@ type window struct {
 // These keep the scheduler's noise on a fast link from splitting batches.
 const (
 	minSendGap    = time.Millisecond
+	minLinkDelay  = 3 * time.Millisecond // a busy CPU delays a probe by about as much
 	minLateAnswer = 8 * time.Millisecond
 )
 
@@ -42,7 +43,7 @@ func (w *window) waitTime(now time.Time, linkDelay time.Duration) time.Duration 
 	latency := w.typicalLatency()
 	serviceTime := latency - linkDelay
 	gap := max(2*serviceTime, latency/time.Duration(w.limit))
-	if waitsForLink := linkDelay > serviceTime; !waitsForLink {
+	if waitsForLink := linkDelay > max(serviceTime, minLinkDelay); !waitsForLink {
 		gap = max(4*latency, minLateAnswer)
 	}
 
