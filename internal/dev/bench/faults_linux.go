@@ -14,6 +14,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/internal/run"
 	"brownout/internal/target/install"
 )
@@ -116,6 +118,8 @@ func (b *faultBench) runScenario(ctx context.Context, scenario string, seed int)
 	if err := errors.Join(os.RemoveAll(out), os.WriteFile(file, []byte(scenario), 0o644)); err != nil {
 		return run.ReadWriteLatency{}, err
 	}
+
+	unix.Sync() // the writeback of a build or of the last run would stall the nodes' fsyncs
 
 	// brownout prefers an etcd that it has built itself, so its directory of builds is an empty one.
 	cmd := exec.CommandContext(ctx, b.brownout, "run", file, "--seed", fmt.Sprint(seed), "--out", out, "-o", "json")
