@@ -207,3 +207,34 @@ func TestReceiverDropsTheRequestsOfAClosedConnectionIfRaftIsStalled(t *testing.T
 	}
 	eventually(t, "end of the connection's goroutines", func() bool { return receiver.NumConns() == 0 })
 }
+
+func TestLaterRequestsDoNotRenewTheDeadlineOfAnUnansweredOne(t *testing.T) {
+	const timeout = time.Hour
+	addr, _ := listenAndStall(t, nil)
+	client := newTestPeer(t, timeout).linkTo(addr).control
+	if err := client.dial(); err != nil {
+		t.Fatal(err)
+	}
+
+	now := time.Now()
+	eventually(t, "closed connection", func() bool {
+		client.closeIfStalled(now)
+		now = now.Add(timeout)
+		return client.send(0, kindHealth, &HealthRequest{}, &pendingCall{done: func(error) {}}) != nil
+	})
+}
+
+func TestSnapshotMakesProgressWhileItsReceiverAnswersOtherRequests(t *testing.T) {
+	sender, receiver := newTestPeer(t, 0), newTestPeer(t, 0)
+	conn, err := sender.dial(string(receiver.addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	transfer := &snapshotTransfer{conn: conn, link: sender.linkTo(receiver.addr)}
+
+	before := transfer.progress()
+	_, _ = sender.Health(receiver.addr, NoProbe) // an error is an answer too
+	if after := transfer.progress(); after <= before {
+		t.Errorf("the progress went from %d to %d", before, after)
+	}
+}

@@ -3,6 +3,8 @@ package transport
 import (
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestOnlyAProbeRaisesALinksDelay(t *testing.T) {
@@ -68,6 +70,40 @@ func TestLinkIsProbedIfItIsUnloadedOrARequestIsOverdue(t *testing.T) {
 
 		if got := link.startProbe(link.entries, 0); got != tt.want || (got && link.probedAt.Before(now)) {
 			t.Errorf("%s: probed is %v, at %v; want %v", name, got, link.probedAt, tt.want)
+		}
+	}
+}
+
+func TestEntriesOnAnIdleLinkMeasureItsDelay(t *testing.T) {
+	leader, follower := newTestPeers(t, func(c *Config) { c.MaxInFlight = 2 })[0], newTestPeer(t, 0)
+	if err := leader.linkTo(follower.addr).control.dial(); err != nil {
+		t.Fatal(err)
+	}
+
+	go follower.answerNextRequest(t, successReply, nil)
+	req := makeAppendRequest(2, 4, 1, makeEntries(2, 5)...)
+	if err := leader.AppendEntries("f", follower.addr, req, new(raft.AppendEntriesResponse)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "measured delay", func() bool { return leader.LinkDelay(follower.addr) > 0 })
+}
+
+func TestPipelineIsBoundedInRequestsAndBytes(t *testing.T) {
+	for _, tt := range []struct {
+		maxInFlight, requests, bytes int
+		wantFull                     bool
+	}{
+		{1, 3, 0, false},
+		{1, 4, 0, true},
+		{16, 31, maxPipelineBytes - 1, false},
+		{16, 32, 0, true},
+		{16, 3, 10 * maxPipelineBytes, false},
+		{16, 4, maxPipelineBytes, true},
+	} {
+		group := &Group{Mux: &Mux{maxInFlight: tt.maxInFlight}}
+		p := &pipeline{group: group, inflight: tt.requests, inflightBytes: tt.bytes}
+		if got := p.isFull(); got != tt.wantFull {
+			t.Errorf("%+v: full is %v", tt, got)
 		}
 	}
 }

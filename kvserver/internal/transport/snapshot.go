@@ -59,8 +59,13 @@ func (t *snapshotTransfer) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// closeIfStalled closes the connection if no byte moves for the RPC timeout, and the peer answers nothing else either.
-// A peer that answers heartbeats may take any time to store and restore the snapshot.
+// progress grows while bytes move, or the peer answers other requests. A peer that answers heartbeats may take any time
+// to store and restore the snapshot.
+func (t *snapshotTransfer) progress() uint64 {
+	return t.writtenBytes.Load() + acknowledgedBytes(t.conn) + t.link.numReplies.Load()
+}
+
+// closeIfStalled closes the connection if the transfer makes no progress for the RPC timeout.
 func (t *snapshotTransfer) closeIfStalled(ctx context.Context, mux *Mux) {
 	tick := mux.newProgressTicker()
 	defer tick.Stop()
@@ -71,8 +76,7 @@ func (t *snapshotTransfer) closeIfStalled(ctx context.Context, mux *Mux) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			progress := t.writtenBytes.Load() + acknowledgedBytes(t.conn) + t.link.numReplies.Load()
-			if stall.isStalled(progress, now, mux.rpcTimeout) {
+			if stall.isStalled(t.progress(), now, mux.rpcTimeout) {
 				t.conn.Close()
 				return
 			}
