@@ -11,6 +11,7 @@ import (
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
+	"brownout/internal/seed"
 	"brownout/internal/sys/seccomp"
 )
 
@@ -161,9 +162,15 @@ func (p *slowfsProvider) Inject(ctx context.Context, site fault.Site, d fault.Do
 }
 
 func (b *Bench) applySlowfsRules(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
+	return n.SetDisk(ctx, b.rulesOf(n, requested))
+}
+
+// rulesOf combines the faults on a node's disk. Each node has its own seed, so that the replicas of a write do not all
+// meet the same random fault.
+func (b *Bench) rulesOf(n *cluster.Node, requested []faultfs.Rules) faultfs.Rules {
 	r := combineRules(requested)
-	r.Seed = b.Seed
-	return n.SetDisk(ctx, r)
+	r.Seed = seed.Stream(b.Seed, "disk/"+n.Name()).Uint64()
+	return r
 }
 
 // A seccompProvider injects a disk fault by intercepting the target's system calls with seccomp, so it works on any
@@ -213,7 +220,5 @@ func (p *seccompProvider) Inject(ctx context.Context, site fault.Site, d fault.D
 }
 
 func (b *Bench) applySeccompRules(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
-	r := combineRules(requested)
-	r.Seed = b.Seed
-	return n.SetTrap(ctx, r)
+	return n.SetTrap(ctx, b.rulesOf(n, requested))
 }
