@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 
+	"brownout/internal/seed"
 	"brownout/internal/sys/bpf"
 	"brownout/internal/sys/unsupported"
 	"brownout/internal/wire"
@@ -72,7 +73,7 @@ func (s *Switch) configureFilterNetems(pair [2]int, slots filterSlots) (map[uint
 	for set, e := range p.netemDevices {
 		if imp, used := classes[set]; used && imp != e.imp {
 			n := netemParams(imp, s.cfg.MTU)
-			n.Seed = s.cfg.Seed + uint64(pair[0])<<32 + uint64(set)<<16 + uint64(pair[1]) + 1
+			n.Seed = seed.Stream(s.cfg.Seed, fmt.Sprintf("netem/%d>%d/%d", pair[0], pair[1], set)).Uint64()
 			if err := e.set(s.netem.conn, n); err != nil {
 				return nil, err
 			}

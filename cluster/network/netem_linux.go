@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"brownout/internal/seed"
 	"brownout/internal/sys/bpf"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/qdisc"
@@ -186,7 +187,7 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	}
 	was := p.imp
 	n := netemParams(imp, s.cfg.MTU)
-	n.Seed = s.cfg.Seed + uint64(src)<<32 + uint64(dst) + 1
+	n.Seed = seed.Stream(s.cfg.Seed, fmt.Sprintf("netem/%d>%d", src, dst)).Uint64()
 	if imp != healthy {
 		if err := p.set(s.netem.conn, n); err != nil {
 			return err
