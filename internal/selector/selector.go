@@ -206,6 +206,14 @@ func (s Selector) Sole(nodes int) Word {
 	return Word{}
 }
 
+// MaySelectSeveral reports whether s can select more than one node in some cluster.
+func (s Selector) MaySelectSeveral() bool {
+	selectsOne := func(w Word) bool {
+		return w.Kind == Node || w.Nth > 0 || slices.Contains([]string{Leader, Follower, OneFollower}, w.Name)
+	}
+	return len(s.Words) != 1 || !selectsOne(s.Words[0])
+}
+
 // minSelected returns the minimum number of nodes that the terms select in a cluster of the given size.
 func minSelected(words []Word, nodes int) int {
 	named := map[string]bool{}

@@ -85,6 +85,10 @@ func threadNames(n *cluster.Node) (names []string) {
 }
 
 func (p *gcProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return fault.InjectIndependently(ctx, site, d, p.lengthenTogether)
+}
+
+func (p *gcProvider) lengthenTogether(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	nodes, err := p.bench.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err

@@ -532,6 +532,10 @@ func (p *stallProvider) Bound(d fault.Dose) error {
 }
 
 func (p *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return fault.InjectIndependently(ctx, site, d, p.stallTogether)
+}
+
+func (p *stallProvider) stallTogether(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	l := &p.b.requests
 	hold := l.NewInjection(site.Nodes,
 		func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })

@@ -15,6 +15,7 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/seed"
+	"brownout/internal/selector"
 	"brownout/internal/stats"
 )
 
@@ -31,9 +32,10 @@ const placementTime = 500 * time.Millisecond
 // that stays on the same nodes until the selected role moves; see [faultRun.periodTimes].
 //
 // A fault with a severity profile never runs in rounds, since the profile has its own schedule. Nor does one that
-// waits for garbage collections, since a round may have none.
+// waits for garbage collections, since a round may have none, or one whose nodes each draw their own times.
 func runsInRounds(f plan.Fault) bool {
-	if plan.WaitsForCollection(f.Provider) {
+	hasSeveralSchedules := fault.HasRandomTiming(f.Params) && selector.Parse(f.On).MaySelectSeveral()
+	if plan.WaitsForCollection(f.Provider) || hasSeveralSchedules {
 		return false
 	}
 

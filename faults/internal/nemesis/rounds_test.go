@@ -158,3 +158,23 @@ func TestPeriodicFaultIsVerifiedOnlyIfItRepeatsOnTime(t *testing.T) {
 		}
 	}
 }
+
+func TestNodesWithRandomTimesOfTheirOwnDoNotShareRounds(t *testing.T) {
+	for _, tt := range []struct {
+		on     string
+		spread time.Duration
+		want   bool
+	}{
+		{"leader", time.Second, true},
+		{"follower 2", time.Second, true},
+		{"followers", 0, true},
+		{"followers", time.Second, false},
+		{"leader, follower 1", time.Second, false},
+	} {
+		params := plan.Params{"every_ns": int64(5 * time.Second), "spread_ns": int64(tt.spread)}
+		f := plan.Fault{Kind: "process.pause", On: tt.on, Follow: "role", Params: params}
+		if got := runsInRounds(f); got != tt.want {
+			t.Errorf("%+v: runs in rounds: %v", tt, got)
+		}
+	}
+}

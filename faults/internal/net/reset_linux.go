@@ -19,6 +19,10 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 	if d.Has("idle_ns") {
 		return b.injectIdle(ctx, site, d, true)
 	}
+	return fault.InjectIndependently(ctx, site, d, b.resetTogether)
+}
+
+func (b *Bench) resetTogether(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	watch, err := b.watchSelectedConns(site.Links, d)
 	if err != nil {
 		return nil, err

@@ -95,7 +95,7 @@ func injectOnEachNode(
 	ctx context.Context, nodes []string, inject func(string) (fault.Injection, error),
 ) (perNodeInjections, error) {
 	all := make(perNodeInjections, len(nodes))
-	err := runConcurrently(len(nodes), func(i int) error {
+	err := fault.RunConcurrently(len(nodes), func(i int) error {
 		inj, err := inject(nodes[i])
 		if err == nil {
 			all[i] = inj
@@ -113,21 +113,10 @@ func (perNodeInjections) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal heals all nodes at the same time.
 func (all perNodeInjections) Heal(ctx context.Context) error {
-	return runConcurrently(len(all), func(i int) error {
+	return fault.RunConcurrently(len(all), func(i int) error {
 		if all[i] == nil {
 			return nil
 		}
 		return all[i].Heal(ctx)
 	})
-}
-
-// runConcurrently calls f concurrently for 0..n-1 and joins the errors.
-func runConcurrently(n int, f func(i int) error) error {
-	errs := make([]error, n)
-	var wg sync.WaitGroup
-	for i := range n {
-		wg.Go(func() { errs[i] = f(i) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
 }

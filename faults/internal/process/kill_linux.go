@@ -138,7 +138,7 @@ func (k *killInjection) waitUntilReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return runConcurrently(len(nodes), func(i int) error { return k.bench.WaitReadyAfterRestart(ctx, nodes[i]) })
+	return fault.RunConcurrently(len(nodes), func(i int) error { return k.bench.WaitReadyAfterRestart(ctx, nodes[i]) })
 }
 
 // A timedRestart is a set of kills whose nodes restart after a given time, so that the fault ends by itself.

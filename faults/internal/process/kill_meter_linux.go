@@ -153,7 +153,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		s.ProbeErr = cmp.Or(err, s.ProbeErr)
 	}
 	if d.NewAddress() && s.ProbeErr == nil {
-		s.ProbeErr = runConcurrently(len(m.addressChecks), func(i int) (err error) {
+		s.ProbeErr = fault.RunConcurrently(len(m.addressChecks), func(i int) (err error) {
 			s.Nodes[i].Address, err = m.addressChecks[i].sample(m.B.Cluster)
 			return err
 		})

@@ -71,9 +71,7 @@ func (p pauseSchedule) describeOverduePause(n liveness.NodeSample, from, now tim
 // pauseSamples are the observations of process.pause or gc.pause.
 type pauseSamples struct {
 	pauseSchedule
-	// RandomLengths are the requested lengths in order, at least as many as any node had pauses. It is nil if all
-	// pauses have the same length.
-	RandomLengths []time.Duration
+	HasRandomLengths bool
 
 	RealGC   bool   // true for real GC pauses, which the runtime must report
 	Emulated bool   // true if freezes stand in for GC pauses
@@ -90,6 +88,9 @@ type pausedNode struct {
 	Gaps       []time.Duration // the completed gaps in the node's liveness signal
 	TypicalGap time.Duration   // the median time between two samples of that signal
 	OngoingGap time.Duration
+	// RandomLengths are the requested lengths in order, at least as many as the node had pauses. It is nil if all
+	// pauses have the same length.
+	RandomLengths []time.Duration
 
 	GCPauses     []time.Duration // the long pauses in the runtime's GC statistics
 	GCStatsError string          // why those statistics could not be read, or ""
@@ -103,7 +104,7 @@ func judgePauses(s pauseSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 	for _, n := range s.Nodes {
 		measured := s.pausesOf(n)
 		pauses = append(pauses, measured...)
-		requested = append(requested, s.requestedLengths(len(measured))...)
+		requested = append(requested, s.requestedLengths(n, len(measured))...)
 		gcPauses = append(gcPauses, n.GCPauses...)
 		if why := cmp.Or(s.checkLengths(n), s.checkShortPauses(n), s.checkGCStats(n)); why != "" {
 			problems = append(problems, n.Name+": "+why)
@@ -137,7 +138,7 @@ func judgePauses(s pauseSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 	wantMedian := stats.Quantile(requested, 0.5)
 	why += fmt.Sprintf("paused for %s (requested %s); p50 of %s", fault.FormatDuration(median),
 		fault.FormatDuration(wantMedian), quantity.Plural(len(pauses), noun))
-	if s.RandomLengths != nil {
+	if s.HasRandomLengths {
 		wantMax := stats.Quantile(requested, 1)
 		why += fmt.Sprintf("; longest %s (requested %s)", fault.FormatDuration(longest), fault.FormatDuration(wantMax))
 		values["asked_p50_ns"] = int64(wantMedian)
@@ -180,7 +181,7 @@ func (s pauseSamples) checkLengths(n pausedNode) string {
 	}
 
 	for _, q := range s.quantilesToCompare() {
-		got, want := stats.Quantile(pauses, q), stats.Quantile(s.requestedLengths(len(pauses)), q)
+		got, want := stats.Quantile(pauses, q), stats.Quantile(s.requestedLengths(n, len(pauses)), q)
 		early, late := s.tolerances(want, n.TypicalGap)
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("paused for %s (requested %s); %s of %s, tolerance -%s +%s", fault.FormatDuration(got),
@@ -209,7 +210,7 @@ func (s pauseSamples) checkShortPauses(n pausedNode) string {
 	early, _ := s.tolerances(s.Length, n.TypicalGap)
 	minLength := s.Length - early
 	short := countShorter(pauses, minLength)
-	if s.RandomLengths != nil || mayBeNoise(short, pauses) {
+	if s.HasRandomLengths || mayBeNoise(short, pauses) {
 		return ""
 	}
 
@@ -252,7 +253,7 @@ func (s pauseSamples) checkGCStats(n pausedNode) string {
 	}
 
 	for _, q := range s.quantilesToCompare() {
-		got, want := stats.Quantile(n.GCPauses, q), stats.Quantile(s.requestedLengths(len(n.GCPauses)), q)
+		got, want := stats.Quantile(n.GCPauses, q), stats.Quantile(s.requestedLengths(n, len(n.GCPauses)), q)
 		early := fault.Tolerance(want, gcStatsEarlyFraction, minGCStatsEarlyTolerance)
 		_, late := liveness.PauseTolerances(want)
 		if got < want-early || got > want+late {
@@ -264,18 +265,18 @@ func (s pauseSamples) checkGCStats(n pausedNode) string {
 	return ""
 }
 
-// requestedLengths returns the lengths of a node's first n requested pauses.
-func (s pauseSamples) requestedLengths(n int) []time.Duration {
-	if s.RandomLengths == nil {
-		return slices.Repeat([]time.Duration{s.Length}, n)
+// requestedLengths returns the lengths of a node's first count requested pauses.
+func (s pauseSamples) requestedLengths(n pausedNode, count int) []time.Duration {
+	if !s.HasRandomLengths {
+		return slices.Repeat([]time.Duration{s.Length}, count)
 	}
-	return s.RandomLengths[:n]
+	return n.RandomLengths[:count]
 }
 
 // quantilesToCompare returns the quantiles of the pause lengths to check: the median, and for heavy-tailed lengths also
 // the maximum.
 func (s pauseSamples) quantilesToCompare() []float64 {
-	if s.RandomLengths == nil {
+	if !s.HasRandomLengths {
 		return []float64{0.5}
 	}
 	return []float64{0.5, 1}

@@ -128,11 +128,14 @@ func TestPausesShorterThanRequestedAreDetected(t *testing.T) {
 func TestRandomPausesMustMatchInMedianAndMaximum(t *testing.T) {
 	random := func(median, longest time.Duration) pauseSamples {
 		s := freezes(100*ms, 70*ms, longest, median)
-		s.RandomLengths = millis(70, 400, 80, 2000, 900, 900)
+		s.HasRandomLengths = true
+		s.Nodes[0].RandomLengths = millis(70, 400, 80, 2000, 900, 900)
 		return s
 	}
 	twoNodes := random(80*ms, 400*ms)
-	twoNodes.Nodes = append(twoNodes.Nodes, twoNodes.Nodes[0])
+	other := random(80*ms, 200*ms).Nodes[0]
+	other.RandomLengths = millis(70, 200, 80)
+	twoNodes.Nodes = append(twoNodes.Nodes, other)
 
 	checkFault(t, judgePauses, nil, []row[pauseSamples]{
 		{"two nodes", twoNodes, yes("").with(values{"asked_p50_ns": int64(80 * ms), "asked_max_ns": int64(400 * ms)})},

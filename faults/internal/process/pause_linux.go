@@ -96,6 +96,10 @@ func probeSIGSTOP(ctx context.Context) error {
 // Inject freezes the nodes at once and thaws them after the time in the parameter "length". If the parameter "every" is
 // set, a new pause starts at that interval.
 func (p *pauseProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return fault.InjectIndependently(ctx, site, d, p.pauseTogether)
+}
+
+func (p *pauseProvider) pauseTogether(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
 		return p.bench.pauseNamed(ctx, site, d)
 	}

@@ -27,9 +27,7 @@ type pauseMeter struct {
 	isGCPause bool // true if the fault is gc.pause, which may be emulated
 
 	pauseSchedule
-	// nextLength returns the next randomly generated pause length. It is nil if all pauses have the same length.
-	nextLength       func() time.Duration
-	requestedLengths []time.Duration
+	hasRandomLengths bool
 
 	liveness.Monitors
 	baselineGC  []admin.GCStats // the GC statistics of each node at the baseline; zero if the node reports none
@@ -61,10 +59,7 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 	if m.realGC {
 		m.Signal = liveness.PingSignal
 	}
-	if d.String("dist") == "pareto" {
-		lengths := b.PauseLengthGenerator(site.Nodes)
-		m.nextLength = func() time.Duration { return lengths(d) }
-	}
+	m.hasRandomLengths = d.String("dist") == "pareto"
 	return m, nil
 }
 
@@ -124,23 +119,29 @@ func (m *pauseMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	defer cancel()
 	s := pauseSamples{pauseSchedule: m.pauseSchedule, RealGC: m.realGC, Emulated: emulated, GapNoun: m.Signal.GapNoun}
 	s.HasSparsePings = m.realGC && m.bench.Played
-	maxPauses := 0
+	s.HasRandomLengths = m.hasRandomLengths
 	for i := range m.Nodes {
 		n := m.samplePauses(ctx, i, end)
+		if m.hasRandomLengths {
+			n.RandomLengths = m.reproduceLengths(n, d)
+		}
 		s.Nodes = append(s.Nodes, n)
-		maxPauses = max(maxPauses, len(n.Gaps), len(n.GCPauses))
 	}
-
-	for m.nextLength != nil && len(m.requestedLengths) < maxPauses {
-		m.requestedLengths = append(m.requestedLengths, m.nextLength())
-	}
-	s.RandomLengths = m.requestedLengths
 	return fault.Judge(judgePauses, s, d)
+}
+
+// reproduceLengths returns the random lengths that the injection has drawn for a node's pauses.
+func (m *pauseMeter) reproduceLengths(n pausedNode, d fault.Dose) (lengths []time.Duration) {
+	next := m.bench.PauseLengthGenerator([]string{n.Name})
+	for range max(len(n.Gaps), len(n.GCPauses)) {
+		lengths = append(lengths, next(d))
+	}
+	return lengths
 }
 
 // isInFirstPause reports whether the first pause should, or within its tolerance does, still last at the time end.
 func (m *pauseMeter) isInFirstPause(end time.Time) bool {
-	if m.nextLength != nil {
+	if m.hasRandomLengths {
 		return false
 	}
 	if m.Length == 0 || end.Sub(m.baselineEnd) < m.Length {

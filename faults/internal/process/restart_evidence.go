@@ -55,7 +55,7 @@ const (
 )
 
 type crashLoopSamples struct {
-	Seed     uint64 // the run's seed, which determines the schedule together with the nodes' names
+	Seed     uint64 // the run's seed, which determines a node's schedule together with its name
 	From, To time.Time
 	Nodes    []crashedNode
 }
@@ -71,32 +71,28 @@ type crashedNode struct {
 // judgeCrashLoop checks that each node crashed about as often as scheduled.
 func judgeCrashLoop(s crashLoopSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	elapsed := s.To.Sub(s.From)
-	maxCount := s.scheduledWithin(elapsed, d)
 	sinceScheduleStart := s.To.Sub(s.scheduleStart())
 
 	var f fault.Findings
-	total := 0
+	var total, maxTotal int
 	for _, n := range s.Nodes {
+		minCount := minCrashes(s.scheduledWithin(n.Name, sinceScheduleStart-n.TimeWithoutProcess, d))
+		maxCount := s.scheduledWithin(n.Name, elapsed, d)
 		total += n.Exits
-		minCount := minCrashes(s.scheduledWithin(sinceScheduleStart-n.TimeWithoutProcess, d))
+		maxTotal += maxCount
 		if n.Exits < minCount || n.Exits > maxCount {
 			f.Mismatch("%s: %d crashes, expected %d to %d", n.Name, n.Exits, minCount, maxCount)
 		}
 	}
 
-	maxTotal := len(s.Nodes) * maxCount
 	values := map[string]any{"n": total, "asked": maxTotal, "every_ns": int64(s.medianInterval())}
 	return f.Answer(values, fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", total, maxTotal,
 		fault.FormatDuration(elapsed), fault.FormatInterval(d.Interval())))
 }
 
-// scheduledWithin returns how many crashes of each node are due in a period. The first crash happens at once.
-func (s crashLoopSamples) scheduledWithin(period time.Duration, d fault.Dose) int {
-	var names []string
-	for _, n := range s.Nodes {
-		names = append(names, n.Name)
-	}
-	return fault.NewIntervalGenerator(s.Seed, names).CountStarts(d, period)
+// scheduledWithin returns how many crashes of a node are due in a period. The first crash happens at once.
+func (s crashLoopSamples) scheduledWithin(node string, period time.Duration, d fault.Dose) int {
+	return fault.NewIntervalGenerator(s.Seed, []string{node}).CountStarts(d, period)
 }
 
 // scheduleStart returns when the crash schedule began, which is when the last node had its first crash.

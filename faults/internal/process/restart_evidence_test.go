@@ -57,10 +57,10 @@ func TestEachNodeMustCrashAsOftenAsScheduled(t *testing.T) {
 
 func TestCrashLoopCheckReproducesTheRandomSchedule(t *testing.T) {
 	d := fault.Dose{"every_ns": int64(time.Second), "spread_ns": int64(900 * ms)}
-	secondCrash := fault.NewIntervalGenerator(7, []string{"n1", "n2"})(d)
+	secondCrash := fault.NewIntervalGenerator(7, []string{"n2"})(d)
 	s := crashLoopSamples{Seed: 7, Nodes: []crashedNode{{Name: "n1"}, {Name: "n2"}}}
 
-	before, after := s.scheduledWithin(secondCrash-1, d), s.scheduledWithin(secondCrash, d)
+	before, after := s.scheduledWithin("n2", secondCrash-1, d), s.scheduledWithin("n2", secondCrash, d)
 	if before != 1 || after != 2 {
 		t.Errorf("%d crashes are due before the second and %d with it", before, after)
 	}

@@ -368,11 +368,11 @@ func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Do
 	loopCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &crashLoop{bench: b, nodes: nodes, params: d, cancel: cancel}
 	// The first crash is part of the injection.
-	if err := runConcurrently(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
+	if err := fault.RunConcurrently(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
 		return nil, fault.HealAfterError(ctx, err, l)
 	}
 	for _, n := range nodes {
-		l.wg.Go(func() { l.run(loopCtx, n, fault.NewIntervalGenerator(b.Seed, site.Nodes)) })
+		l.wg.Go(func() { l.run(loopCtx, n, fault.NewIntervalGenerator(b.Seed, []string{n.Name()})) })
 	}
 	return l, nil
 }

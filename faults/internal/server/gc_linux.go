@@ -56,6 +56,16 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 		return process.NewGCEmulation(processes).Inject(ctx, site, d)
 	}
 	processes.SetGCPauseEmulated(site.Nodes, false)
+	return fault.InjectIndependently(ctx, site, d, b.requestGCPausesTogether)
+}
+
+func (b *Bench) requestGCPausesTogether(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	nodes, err := b.Nodes(site.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	processes := process.BenchOf(b.Bench)
+
 	var clients []*admin.Client
 	for _, n := range nodes {
 		clients = append(clients, admin.NewClient(n))
