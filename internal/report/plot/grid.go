@@ -10,6 +10,7 @@ import (
 // their y axis. Columns that do not fit continue below.
 type Grid struct {
 	Title   string
+	Note    string    // see [Chart.Note]
 	Columns [][]Chart // all of the same length, which is not 0
 	Width   float64   // in px; 0 for at most the width of a paper's page
 }
@@ -54,19 +55,18 @@ func (g Grid) draw(surface canvas) (height float64) {
 		}
 		top += float64(len(columns[0]))*(panelGap+panelHeight) + gridFootHeight
 	}
-	return overlay(slices.Concat(g.Columns...)).legendEntries().draw(surface, top, g.Width)
+	all := overlay(slices.Concat(g.Columns...))
+	all.Note = g.Note
+	return all.legendEntries().draw(surface, top, g.Width)
 }
 
 func (g Grid) drawColumn(surface canvas, column []Chart, left, right, top float64) {
 	xs, _ := overlay(column).valuesToCover()
-	x := newAxis(xs, left, right)
-	if column[0].ReverseX {
-		x.min, x.max = x.max, x.min
-	}
+	x := newXAxis(xs, left, right, column[0].ReverseX)
 
 	for row, chart := range column {
 		bottom := top + float64(row+1)*(panelGap+panelHeight)
-		l := layout{Chart: chart, width: right + panelGap/2, x: x}
+		l := layout{Chart: chart, x: x}
 		l.y = newAxis(g.valuesOfRow(row), bottom, bottom-panelHeight)
 		l.placeTicks()
 		l.drawPlot(surface)

@@ -92,16 +92,13 @@ func (c Chart) computeLayout() *layout {
 		left = max(left, textWidth(formatTick(v)))
 	}
 	left += margin + lineHeight*float64(len(l.yLabel)) + 8
-	l.x = newAxis(xs, left, l.width-margin-8)
-	if c.ReverseX {
-		l.x.min, l.x.max = l.x.max, l.x.min
-	}
+	l.x = newXAxis(xs, left, l.width-margin-8, c.ReverseX)
 	l.xLabelY = l.y.from + l.placeTicks() + lineHeight + 8
 	l.xLabel = wrapText(c.X, l.x.to-l.x.from, 2)
 	l.height = l.xLabelY + lineHeight*float64(len(l.xLabel)-1) + 4
 	l.legend = l.legendEntries()
 	for _, name := range offChart {
-		l.legend = append(l.legend, legendEntry{name, func(canvas, float64, float64) {}})
+		l.legend = append(l.legend, textEntry(name))
 	}
 	l.legendTop = l.height
 	l.height = l.legend.draw(&svgCanvas{}, l.legendTop, l.width) // A trial drawing finds the end of the legend.
@@ -126,14 +123,9 @@ func (r Reference) distantSide(values []float64) string {
 // placeTicks chooses ticks of the x axis whose labels do not overlap, and returns the height of the labels.
 func (l *layout) placeTicks() float64 {
 	if l.Categories == nil {
-		free := math.Inf(-1)
-		for _, v := range l.x.ticks() {
-			half := textWidth(formatTick(v)) / 2
-			if at := l.x.position(v); at-half >= free && at+half <= l.width &&
-				(!l.IntegerTicksX || v == math.Trunc(v)) {
-				l.ticks, l.tickLabels, free = append(l.ticks, v), append(l.tickLabels,
-					[]string{formatTick(v)}), at+half+4
-			}
+		l.ticks = l.x.labelledTicks(l.IntegerTicksX)
+		for _, v := range l.ticks {
+			l.tickLabels = append(l.tickLabels, []string{formatTick(v)})
 		}
 		return lineHeight
 	}

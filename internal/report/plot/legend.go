@@ -12,6 +12,9 @@ type legendEntry struct {
 	drawKey func(surface canvas, x, y float64) // draws a sample that is centred at x and y
 }
 
+// textEntry returns an entry without a sample.
+func textEntry(text string) legendEntry { return legendEntry{text, func(canvas, float64, float64) {}} }
+
 // legendEntries explains the chart's lines and marks. Names may be empty or repeated.
 func (c Chart) legendEntries() (entries legend) {
 	const half = legendKeyWidth / 2
@@ -42,7 +45,7 @@ func (c Chart) legendEntries() (entries legend) {
 	for _, t := range c.Thresholds {
 		add(t.Name, func(surface canvas, x, y float64) { t.drawBar(surface, x-half+3, x, x+half-3, y) })
 	}
-	return entries
+	return append(entries, textEntry(c.Note))
 }
 
 // draw draws each name once, in as few rows as fit, and returns the height of a figure that ends with them.

@@ -15,6 +15,7 @@ var palette = []string{Blue, Red, Green, Purple, "#a87400", "#3d9bd1", Grey, "#8
 // A Chart is a line chart. Its values are in the units that its axis labels name.
 type Chart struct {
 	Title      string
+	Note       string // text at the end of the legend, such as the number of trials
 	X, Y       string // axis labels
 	Lines      []Line
 	Thresholds []Threshold
@@ -129,6 +130,8 @@ type axis struct {
 	isLog    bool
 	min, max float64 // the values at its two ends; on a reversed axis, min is the larger
 	from, to float64 // pixel positions of min and max
+
+	first, last float64 // the outermost ticks of an x axis
 }
 
 func (a axis) position(v float64) float64 {
@@ -220,9 +223,14 @@ func (a axis) ticks() (out []float64) {
 	if isCrowded := math.Abs(a.to-a.from) < minDecadeLength*decades; decades > 3 || (isCrowded && decades >= 2) {
 		steps = []float64{1}
 	}
-	for decade := math.Pow(10, math.Floor(math.Log10(a.min))); decade <= a.max; decade *= 10 {
-		for _, s := range steps {
-			if v := s * decade; v >= a.min && v <= a.max {
+	return a.multiplesOfDecades(steps...)
+}
+
+// multiplesOfDecades returns the multiples of the powers of ten that lie on a logarithmic axis, in ascending order.
+func (a axis) multiplesOfDecades(factors ...float64) (out []float64) {
+	for exponent := math.Floor(math.Log10(min(a.min, a.max))); math.Pow(10, exponent) <= max(a.min, a.max); exponent++ {
+		for _, factor := range factors {
+			if v := factor * math.Pow(10, exponent); a.covers(v) {
 				out = append(out, v)
 			}
 		}

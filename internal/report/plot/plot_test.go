@@ -3,6 +3,7 @@ package plot
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -60,6 +61,24 @@ func TestGridLabelsSharedAxesOnceAndWrapsItsColumns(t *testing.T) {
 			if got := strings.Count(svg, text); got != want {
 				t.Errorf("at the width %v, %s occurs %d times, want %d", width, text, got, want)
 			}
+		}
+	}
+}
+
+func TestNarrowXAxisHasTicksOnBothSidesOfItsValues(t *testing.T) {
+	for _, tt := range []struct {
+		values     []float64
+		isReversed bool
+		want       []float64
+	}{
+		{[]float64{0.1, 3300}, false, []float64{0.1, 10, 5000}},
+		{[]float64{20, 3300}, false, []float64{20, 100, 5000}},
+		{[]float64{0.1, 1000}, true, []float64{0.1, 10, 1000}},
+		{[]float64{250, 800}, false, []float64{0, 400, 800}},
+	} {
+		x := newXAxis(tt.values, 0, minColumnWidth-panelGap, tt.isReversed)
+		if got := x.labelledTicks(false); !slices.Equal(got, tt.want) || !x.covers(x.first) || !x.covers(x.last) {
+			t.Errorf("%v: the ticks %v on %+v, want %v", tt.values, got, x, tt.want)
 		}
 	}
 }
