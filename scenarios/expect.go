@@ -35,6 +35,8 @@ func MetricScope(s *Scenario) metric.Scope {
 	scope := metric.Scope{
 		Repeats: t.Repeat != nil,
 		Ops:     metric.OpNames(load),
+		Mix:     load.Mix,
+		MainOp:  metric.MainOp(load),
 		Load:    load.Source(),
 		Cluster: s.selectorCluster(),
 		Target:  s.Target.toPlan(),

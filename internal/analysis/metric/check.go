@@ -20,6 +20,8 @@ type Scope struct {
 	// Repeats is true if the timeline repeats.
 	Repeats bool
 	Ops     []string // operation names of the load; see [OpNames]
+	Mix     []plan.Share
+	MainOp  string // see [MainOp]
 	Load    plan.Source
 	Cluster selector.Cluster
 	Target  plan.Target
@@ -44,6 +46,8 @@ func ScopeOf(p *plan.Plan) Scope {
 	s := Scope{
 		Repeats: p.Repeat != nil,
 		Ops:     OpNames(p.Load),
+		Mix:     p.Load.Mix,
+		MainOp:  MainOp(p.Load),
 		Load:    p.Load.Source(),
 		Cluster: p.Cluster(),
 		Target:  p.Target,

@@ -1,6 +1,7 @@
 package metric
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -84,4 +85,33 @@ func ClassNoun(load *plan.Load, kind history.Kind) string {
 		return "read"
 	}
 	return "write"
+}
+
+// minShareOfMainWrite is the share of the load below which a write has too few latencies for the default metric.
+const minShareOfMainWrite = 0.05
+
+// MainOp returns the operation whose median latency stands for a load: its most frequent write, unless that is rare. It
+// is [AllOps] if the load has no known write. A median of reads and writes together would jump between a slow read and
+// a fast write, depending on which of the two the seed has drawn more often.
+func MainOp(l plan.Load) string {
+	writes := slices.DeleteFunc(slices.Clone(l.Mix), func(s plan.Share) bool { return !isWrite(l, s.Kind) })
+	if len(writes) == 0 {
+		return AllOps
+	}
+
+	byShare := func(a, b plan.Share) int { return cmp.Compare(a.P, b.P) }
+	if write := slices.MaxFunc(writes, byShare); write.P >= minShareOfMainWrite {
+		return write.Kind
+	}
+	return slices.MaxFunc(l.Mix, byShare).Kind
+}
+
+// isWrite reports whether an operation changes data. For an HTTP request, the method decides.
+func isWrite(l plan.Load, op string) bool {
+	if l.HTTP == nil {
+		return l.Source().Keyed && !history.Kind(op).IsRead()
+	}
+	return slices.ContainsFunc(l.HTTP.Requests, func(r plan.HTTPRequest) bool {
+		return r.Name == op && slices.Contains([]string{"POST", "PUT", "PATCH", "DELETE"}, r.Method)
+	})
 }

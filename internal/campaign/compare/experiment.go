@@ -110,7 +110,7 @@ func DefaultMetrics(p *plan.Plan) (primary, details []metric.Gate) {
 			}
 		}
 		if !slices.ContainsFunc(p.Load.Mix, func(s plan.Share) bool { return s.P >= minOpShare }) {
-			*to = append(*to, question("p50", metric.AllOps))
+			*to = append(*to, question("p50", metric.MainOp(p.Load)))
 		}
 		if p.Load.Closed {
 			*to = append(*to, question("throughput", "all"))

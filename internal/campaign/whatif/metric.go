@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 
 	"brownout/internal/analysis/metric"
-	"brownout/internal/history"
 	"brownout/internal/plan"
 )
 
@@ -20,7 +18,7 @@ const (
 type rankingMetric struct{ metric.Metric }
 
 // parseRankingMetric parses and validates a metric, and returns the fault or phase that it names. The default is
-// throughput for a closed loop, and otherwise the median latency of the most frequent write.
+// throughput for a closed loop, and otherwise the median latency of the load's main operation.
 func parseRankingMetric(text string, p *plan.Plan) (m rankingMetric, during string, err error) {
 	text = cmp.Or(text, defaultMetric(p.Load))
 	q, err := metric.Parse(text, metric.OpNames(p.Load)...)
@@ -40,21 +38,7 @@ func defaultMetric(l plan.Load) string {
 	if l.Closed {
 		return throughput
 	}
-	writes := slices.DeleteFunc(slices.Clone(l.Mix), func(s plan.Share) bool { return !isWrite(l, s.Kind) })
-	if len(writes) == 0 {
-		return "p50"
-	}
-	return "p50(" + slices.MaxFunc(writes, func(a, b plan.Share) int { return cmp.Compare(a.P, b.P) }).Kind + ")"
-}
-
-// isWrite reports whether an operation changes data. For an HTTP request, the method decides.
-func isWrite(l plan.Load, op string) bool {
-	if l.HTTP == nil {
-		return l.Source().Keyed && !history.Kind(op).IsRead()
-	}
-	return slices.ContainsFunc(l.HTTP.Requests, func(r plan.HTTPRequest) bool {
-		return r.Name == op && slices.Contains([]string{"POST", "PUT", "PATCH", "DELETE"}, r.Method)
-	})
+	return metric.NewQuery("p50", metric.MainOp(l), metric.Period{}).String()
 }
 
 // fractionOfLoad returns the fraction of a plan's scheduled operations that the metric covers. It is 0 for background
