@@ -3,6 +3,7 @@ package kvserver
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"sync/atomic"
@@ -24,9 +25,8 @@ func causeGCPause(d time.Duration) (time.Duration, error) {
 	// which must not happen between blocking the P (a scheduler processor) and starting the collection.
 	procsMu.Lock()
 	defer procsMu.Unlock()
-	if runtime.GOMAXPROCS(0) == 1 { // one scheduler processor (P) is blocked, and a second must start the collection
-		runtime.GOMAXPROCS(2)
-		defer runtime.GOMAXPROCS(1)
+	if borrowSecondProc() {
+		defer returnProc.Reset(procReturnDelay)
 	}
 
 	const maxAttempts = 100
@@ -36,6 +36,28 @@ func causeGCPause(d time.Duration) (time.Duration, error) {
 		}
 	}
 	return 0, fmt.Errorf("%w in %d attempts", errCollectionLate, maxAttempts)
+}
+
+// procReturnDelay is how long a node keeps its second P after a pause. Lowering GOMAXPROCS while the node serves the
+// pause's backlog stalls it for another 15 to 20 ms.
+const procReturnDelay = 100 * time.Millisecond
+
+// returnProc gives back the P that [borrowSecondProc] has added. procsMu guards it.
+var returnProc *time.Timer
+
+// borrowSecondProc makes sure that there is a P to start the collection while another is blocked. It reports whether
+// the caller must start returnProc. The caller holds procsMu.
+func borrowSecondProc() bool {
+	if isStillBorrowed := returnProc != nil && returnProc.Stop(); isStillBorrowed {
+		return true
+	}
+	if runtime.GOMAXPROCS(0) > 1 {
+		return false
+	}
+
+	runtime.GOMAXPROCS(2)
+	returnProc = time.AfterFunc(math.MaxInt64, func() { addProcs(-1) })
+	return true
 }
 
 var errCollectionLate = errors.New("the collection did not start in time")

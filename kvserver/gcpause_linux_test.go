@@ -19,10 +19,13 @@ func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 	const requested, childEnv = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
 	if os.Getenv(childEnv) != "" {
 		procs := runtime.GOMAXPROCS(0)
-		took, err := causeGCPause(requested)
-		if err != nil || took < requested || runtime.GOMAXPROCS(0) != procs {
-			t.Errorf("stopped for %v, %v, %d CPUs after %d; want %v or more", took, err, runtime.GOMAXPROCS(0),
-				procs, requested)
+		for range 2 {
+			if took, err := causeGCPause(requested); err != nil || took < requested {
+				t.Errorf("stopped for %v, %v; want %v or more", took, err, requested)
+			}
+		}
+		for runtime.GOMAXPROCS(0) != procs { // The parent's timeout ends a wait in vain.
+			time.Sleep(time.Millisecond)
 		}
 		return
 	}
