@@ -232,8 +232,11 @@ func relativeNoise(values []float64) float64 {
 	for i := 1; i < len(values); i++ {
 		steps = append(steps, math.Abs(math.Log(max(values[i], 1)/max(values[i-1], 1))))
 	}
-	// The median of |N(0, 1)| is 0.6745, and the difference of two values has √2 times their standard deviation.
-	return stats.Median(steps) / (0.6745 * math.Sqrt2)
+
+	// Half of |N(0, 1)| lies below 0.6745, and 80 % below 1.2816. The latter also sees frequent slow spells, such as those
+	// in which a lost packet has closed a TCP window for several slices.
+	deviation := max(stats.Median(steps)/0.6745, stats.Quantile(steps, 0.8)/1.2816)
+	return deviation / math.Sqrt2 // The difference of two values has √2 times their standard deviation.
 }
 
 func (r *recordedRun) roleOf(node, leader string) string {

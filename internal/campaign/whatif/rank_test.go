@@ -256,3 +256,12 @@ func TestTimeoutsAreNotRankedAsLatencies(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestNoiseIgnoresOneStallButNotFrequentSpells(t *testing.T) {
+	steady := slices.Repeat([]float64{100, 101}, 10)
+	oneStall := slices.Concat(steady, []float64{300}, steady)
+	spells := slices.Repeat([]float64{100, 101, 100, 101, 300, 303}, 7)
+	if rare, frequent := relativeNoise(oneStall), relativeNoise(spells); rare > 0.02 || frequent < 0.5 {
+		t.Errorf("the noise is %v with one stall, and %v with frequent spells", rare, frequent)
+	}
+}
