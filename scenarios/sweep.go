@@ -310,7 +310,8 @@ func sweepSpec(s *Sweep) *spec.Spec {
 			"each threshold in `limits` more precisely", func(v bool) { s.Search = v })),
 		spec.Optional("stairs", spec.Duration("how long each value of `workload.load.rate` is held. With this field, "+
 			"brownout tries all rates in one run, first in rising and then in falling order", "5s", &s.Stairs)),
-		spec.Optional("standing", spec.Bool("whether several trials run one after another on the same cluster. A "+
+		spec.Optional("standing", spec.Bool("whether several trials run one after another on the same cluster, until "+
+			"one loses packets, changes the leader or overloads the store. A "+
 			"trial is one measurement of one combination of values. By default, each trial starts a new cluster",
 			func(v bool) { s.Standing = v })),
 		spec.Optional("rest", spec.Duration("the time without faults between two trials that run on the same cluster "+

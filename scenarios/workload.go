@@ -134,7 +134,7 @@ func workloadFields(w *Workload) []workloadField {
 			spec.Optional("hot", hotKeySpec(&w.Keys)),
 			spec.Optional("preload", spec.Bool("if true, brownout writes every key once before the warm-up phase. "+
 				"Only the `kv` and `watch` workloads support this",
-				func(v bool) { w.Keys.Preload = v })),
+				func(v bool) { w.Keys.Preload, w.Keys.ForbidsPreload = v, !v })),
 		}}},
 		{"value", paddedValues, w.Value, valueSizeSpec("the size of each value that the clients write (default "+
 			"256B). An `append` adds at most 16B, and the `lease` and `txn` workloads ignore this field", &w.Value)},

@@ -25,6 +25,8 @@ type Keys struct {
 	Hot   float64 `json:",omitempty"` // percent of the operations that use the hot key, if Dist is hot; default 90
 
 	Preload bool `json:",omitempty"` // whether every key is written once before the warm-up
+	// ForbidsPreload is set if the scenario says "preload: false". A profile otherwise loads the keys by itself.
+	ForbidsPreload bool `json:"-"`
 }
 
 // keyCountSpec returns a spec that decodes a positive number of keys, such as 10k, into v.

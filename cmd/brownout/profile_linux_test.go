@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -20,6 +21,28 @@ func TestLiveProfileMeasuresTheCapacityAndResumesWithTrials(t *testing.T) {
 func TestAccuracyProfileOfOneNodeFindsThatItsDiskMatters(t *testing.T) {
 	needs.QuietHost(t)
 	checkProfileShowsThatDiskMatters(t, profileOneNode(t))
+}
+
+func TestAccuracyProfileOfKVServerMatchesTheArithmetic(t *testing.T) {
+	needs.QuietHost(t)
+	needs.Host(t, needs.Root)
+	// The intensities in ms at which the p95 of half reads and half writes reaches 50 ms.
+	predicted := map[string]float64{
+		"delay": 50.0 / 2,   // A request waits for the leader's packet to a follower, and for that to the client.
+		"fsync": 50.0 / 1.9, // Nine of ten writes wait for at most 0.9 of the running fsync, and for their own.
+		"gc":    50 + 50,    // The slowest 5 % become due in the first 50 ms of each second's pause.
+	}
+	results, _ := runForJSON[profile.Results](t, t.TempDir(),
+		"profile", "--fault", "delay,fsync,gc", "--role", "leader", "--load", "500/s", "--for", "150s")
+
+	for name, want := range predicted {
+		cell, _ := results.Cell(profile.CellID{Fault: name, Role: profile.Leader})
+		got := cell.Tolerated
+		t.Logf("%s: %v ms, predicted %.1f ms", name, got.Value, want)
+		if got.Basis == profile.BasisBracket || math.Abs(got.Value/want-1) > 0.15 {
+			t.Errorf("%s: %+v, want an estimate within 15 %%", name, got)
+		}
+	}
 }
 
 func TestRecordedProfileIsShownMergedReportedAndCompared(t *testing.T) {

@@ -43,7 +43,7 @@ type Trials struct {
 const TrialLeadTime = 800 * time.Millisecond
 
 // MeasureLatency reports whether the trials are latency measurements. Their cluster is then set up as in an ordinary
-// run, and each trial also waits until the backlog of the previous trial has drained.
+// run, and the store has recovered only once the clients' backlog has drained.
 func (t *Trials) MeasureLatency() bool { return t.MinLength > 0 }
 
 // A TrialStep is a group of faults and actions in a trial. A run may shift the group in time, but keeps the timing

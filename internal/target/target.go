@@ -52,6 +52,8 @@ type Def struct {
 	// ProfileHold is how long a degradation profile holds each fault, which must leave time for a failover. Zero
 	// selects the profile's default.
 	ProfileHold time.Duration
+	// ProfileWarmup is how long a new cluster needs load until its latency is steady. Zero selects the profile's default.
+	ProfileWarmup time.Duration
 	// UsualEndpoints is the value of workload.endpoints that imitates the store's own client, if it is not leader.
 	UsualEndpoints string
 	LacksGC        bool // the store has no garbage collector, so a profile leaves out GC pauses
@@ -69,25 +71,32 @@ type Def struct {
 	Variants func(n int) (overrides [][]string, unreachable []string)
 }
 
+// compiledWarmup is the [Def.ProfileWarmup] of a store without a just-in-time compiler.
+const compiledWarmup = 200 * time.Millisecond
+
 // Defs is the table of all targets.
 var Defs = []Def{
 	{
 		Kind: kv.Kind, New: kv.Open, Dialer: kv.NewDialer(), Variants: kv.HuntVariants,
+		ProfileWarmup: compiledWarmup,
 		LowThresholds: map[string]string{"snapshot_threshold": "32", "snapshot_interval": "50ms", "trailing_logs": "1"},
 		FastElections: map[string]string{"heartbeat": "300ms", "election": "300ms", "lease": "150ms"},
 	},
 	{
 		Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe, ProfileHold: 3 * time.Second,
+		ProfileWarmup:  compiledWarmup,
 		LowThresholds:  map[string]string{"snapshot_count": "100"},
 		FastElections:  map[string]string{"heartbeat": "30ms", "election": "300ms"},
 		UsualEndpoints: plan.RouteRoundRobin,
 	},
 	{
 		Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.DurableConfig,
+		ProfileWarmup: compiledWarmup,
 		LowThresholds: redis.LowThresholds, LacksGC: true,
 	},
 	{
 		Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.DurableConfig,
+		ProfileWarmup: compiledWarmup,
 		LowThresholds: redis.LowThresholds, LacksGC: true,
 	},
 	{
@@ -99,6 +108,7 @@ var Defs = []Def{
 	},
 	{
 		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe,
+		ProfileWarmup:   compiledWarmup,
 		DurableConfig:   nats.DurableConfig,
 		RecoveryTimeout: 15 * time.Second, // followers wait 4 to 9 s before an election
 		ProfileHold:     10 * time.Second,

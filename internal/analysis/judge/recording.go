@@ -16,6 +16,7 @@ import (
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -69,6 +70,9 @@ func (r *Recording) Close() error {
 func (r *Recording) WithBound(q metric.Query, period []run.Span, m metric.Measurement) metric.Measurement {
 	return r.judgement.withBound(r.Interference, q, period, m)
 }
+
+// PlannedLoad returns the load of the run's plan.
+func (r *Recording) PlannedLoad() plan.Load { return r.rec.Plan.Load }
 
 // ScheduledOps returns the operations that the load scheduled, without the background operations and the final reads.
 func (r *Recording) ScheduledOps() *history.Table { return r.rec.MeasuredOps }

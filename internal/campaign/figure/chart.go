@@ -2,10 +2,12 @@ package figure
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/quantity"
 	"brownout/internal/report/plot"
 )
 
@@ -20,7 +22,7 @@ type Chart struct {
 
 // Grid returns the figure with a column for each axis, and a row for each of the metrics that was measured.
 func (all Points) Grid(title string, rows []sweep.Metric, limits []sweep.Limit) plot.Grid {
-	grid := plot.Grid{Title: title}
+	grid := plot.Grid{Title: title, Note: all.describeTrials()}
 	for _, axis := range distinct(all, func(p sweep.PlacedPoint) sweep.Axis { return p.Axis }) {
 		var column []plot.Chart
 		for _, f := range rows {
@@ -49,8 +51,9 @@ func (all Points) Chart(f sweep.Metric, axis sweep.Axis, limits []sweep.Limit) (
 	c.X, c.XSize = sweep.AxisLabel(axis.Title, axis.Unit, slices.Min(xs), slices.Max(xs))
 	c.Y, c.YSize = sweep.AxisLabel(f.Title(), f.AxisUnit(), slices.Min(ys), slices.Max(ys))
 	c.Title = sweep.Capitalize(f.Title() + " vs. " + axis.Title)
+	c.Note = inRow.Where(func(p sweep.PlacedPoint) bool { return p.Axis == axis || p.Control }).describeTrials()
 	c.ReverseX = axis.IsReversed
-	c.IsLinearY = f == sweep.Goodput || f == sweep.Downtime
+	c.IsLinearY = f == sweep.Goodput || f == sweep.Downtime || f == sweep.Outage
 	c.IntegerTicksX = axis.Unit == "" && !slices.ContainsFunc(xs, func(x float64) bool { return x != math.Trunc(x) })
 	c.IntegerTicksY = f.Unit() == "count" && !f.IsSeries()
 
@@ -98,6 +101,20 @@ func (c *Chart) newPoint(p sweep.PlacedPoint) plot.Point {
 		}
 	}
 	return point
+}
+
+// describeTrials states on how many trials the points rest.
+func (all Points) describeTrials() string {
+	counts := distinct(all, func(p sweep.PlacedPoint) int { return p.N })
+	if len(counts) == 0 {
+		return ""
+	}
+
+	n := quantity.Plural(slices.Max(counts), "trial")
+	if len(counts) > 1 {
+		n = fmt.Sprintf("%d to %s", slices.Min(counts), n)
+	}
+	return "n = " + n + " per point"
 }
 
 // StyleOf returns the style that a curve has in every chart.

@@ -53,3 +53,25 @@ func TestTableAndChartShowTheSamePoints(t *testing.T) {
 		}
 	}
 }
+
+func TestFigureStatesItsTrialsAndDrawsOnlyOutages(t *testing.T) {
+	var points Points
+	for i, downtimes := range [][]float64{{100e6}, {100e6, 300e6}} {
+		var trials []sweep.Trial
+		for _, ns := range downtimes {
+			trials = append(trials, sweep.Trial{Values: map[string]metric.Measurement{"downtime": {Value: ns}}})
+		}
+		place := sweep.Place{Axis: sweep.Axis{Title: "delay"}, X: float64(i + 1)}
+		points = append(points, place.PointsOf(sweep.Setting{}, []sweep.Metric{sweep.Outage}, trials)...)
+	}
+
+	if got := slices.Concat(points[0].Values, points[1].Values); !slices.Equal(got, []float64{0, 0, 300e6}) {
+		t.Errorf("the downtimes are %v", got)
+	}
+	grid := points.Grid("", []sweep.Metric{sweep.Outage}, nil)
+	for _, svg := range []string{grid.SVG(), grid.Columns[0][0].SVG()} {
+		if !strings.Contains(svg, ">n = 1 to 2 trials per point<") {
+			t.Errorf("n is missing in %s", svg)
+		}
+	}
+}

@@ -60,7 +60,7 @@ func pairThresholds(a, b Results) (pairs []ThresholdPair) {
 	return pairs
 }
 
-// IsClearDifference reports whether the thresholds disagree, and chance is an unlikely reason: their confidence
+// IsClearDifference reports whether the thresholds disagree, and chance is an unlikely reason: their brackets or
 // intervals do not overlap, or one lies far inside the range in which the other was certainly not found.
 func (p ThresholdPair) IsClearDifference() bool {
 	if p.Agree {
@@ -77,7 +77,7 @@ func (p ThresholdPair) IsClearDifference() bool {
 	return gap > minGapToBound && !isOpenBound(p.A) && !isOpenBound(p.B)
 }
 
-// interval returns the confidence interval of a threshold that was found, and otherwise its bound as both ends.
+// interval returns the bracket or the interval of a threshold that was found, and otherwise its bound as both ends.
 func (t Threshold) interval() (low, high float64) {
 	if t.State == Found {
 		return t.Low, t.High

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -147,7 +148,7 @@ func (d *Design) chooseTimes() error {
 	if d.options.Quick {
 		timeLimit = QuickTimeLimit
 	}
-	growth := max(1, float64(d.Hold+pauseBetweenTrials)/float64(DefaultHold+pauseBetweenTrials))
+	growth := max(1, float64(d.Hold+trialOverhead)/float64(DefaultHold+trialOverhead))
 	d.TimeLimit = cmp.Or(d.options.TimeLimit, time.Duration(growth*float64(timeLimit)).Round(10*time.Second))
 	return nil
 }
@@ -268,7 +269,7 @@ func (d *Design) prepareFault(id CellID) (whyUnsupported string) {
 	if !d.options.HostSupports(fault.Kind) {
 		return "this host cannot inject " + fault.Kind + "; see brownout doctor"
 	}
-	timeline := d.timeline([]plannedTrial{{CellID: id, intensity: fault.strongest(d.Hold)}})
+	timeline := d.timeline(&plannedTrial{CellID: id, intensity: fault.strongest(d.Hold)})
 	p, err := d.resolve(d.openLoad(quantity.Rate{PerS: 1}), timeline)
 	if problems, ok := errors.AsType[scenarios.Errors](err); ok {
 		return problems[0].Msg
@@ -329,6 +330,9 @@ func (d *Design) load(load, timeline string, expectations ...string) (*scenarios
 	if d.basePlan.Load.Source().Adjustable {
 		overrides = append(overrides, "workload.load="+load)
 	}
+	if d.preloadsKeys() {
+		overrides = append(overrides, "workload.keys.preload=true")
+	}
 	for _, level := range expect.IsolationLevels(d.basePlan) {
 		expectations = append(expectations, string(level))
 	}
@@ -373,28 +377,38 @@ func (d *Design) findFixedClients() (int, error) {
 
 // warmup returns how long a new cluster is under load before its first measurement.
 func (d *Design) warmup() time.Duration {
-	const minWarmup = 1500 * time.Millisecond
-	return max(d.Scenario.Timeline.Warmup, minWarmup)
+	const defaultWarmup = 5 * time.Second // Three JVMs on two CPUs need that to compile their busiest code.
+	def, _ := target.Lookup(d.basePlan.Target.Kind)
+	return cmp.Or(d.Scenario.Timeline.Warmup, def.ProfileWarmup, defaultWarmup)
 }
 
-// timeline returns a timeline in YAML that injects the faults of the trials in turn.
-func (d *Design) timeline(trials []plannedTrial) string {
-	// A run starts each trial when the store has recovered, so this gap matters only if the run is repeated.
+// preloadsKeys reports whether each cluster gets all keys before its load. A read of a missing key costs less than one
+// of a value, so the load would otherwise grow during a trial.
+func (d *Design) preloadsKeys() bool {
+	const maxKeys, maxBytes = 20_000, 64 << 20 // more would take longer than the trial
+	load := d.basePlan.Load
+	writesKeys := slices.Contains(load.Kinds(), string(history.Put)) && load.Source().Keyed
+	isQuick := load.Keys <= maxKeys && load.Keys*load.ValueSize <= maxBytes
+	return writesKeys && isQuick && !d.Scenario.Workload.Keys.ForbidsPreload
+}
+
+// timeline returns a timeline in YAML that injects the fault of a trial, or none if that is nil.
+func (d *Design) timeline(trial *plannedTrial) string {
+	// A trial ends when the store has recovered, so this time matters only if its scenario is run again.
 	const plannedRecovery = 5 * time.Second
-	var entries []string
-	for i, t := range trials {
-		fault, _ := LookupFault(t.Fault)
-		at := time.Duration(i) * (d.Hold + plannedRecovery)
-		entries = append(entries, fault.entry(d.selectorOf(t.Role), t.intensity, at, d.Hold))
+	var entry string
+	if trial != nil {
+		fault, _ := LookupFault(trial.Fault)
+		entry = fault.entry(d.selectorOf(trial.Role), trial.intensity, d.Hold)
 	}
 	return fmt.Sprintf("{baseline: %s, faults: [%s], recovery: %s}", quantity.Duration(d.warmup()+plan.TrialLeadTime),
-		strings.Join(entries, ", "), quantity.Duration(plannedRecovery))
+		entry, quantity.Duration(plannedRecovery))
 }
 
 // ScenarioOf returns a scenario file that repeats a measured cell at its [Cell.Example] intensity, and expects the
 // profile's limit. Its relative paths are those of the user's scenario.
 func (d *Design) ScenarioOf(cell Cell) ([]byte, error) {
-	timeline := d.timeline([]plannedTrial{{CellID: cell.CellID, intensity: cell.Example}})
+	timeline := d.timeline(&plannedTrial{CellID: cell.CellID, intensity: cell.Example})
 	_, source, err := d.load(d.openLoad(quantity.Rate{PerS: cell.Rate}), timeline, fmt.Sprintf("%q", d.Limit))
 	return source, err
 }

@@ -54,7 +54,7 @@ func runSimulated(t testing.TB, dir string, options Options, cells map[CellID]si
 	defer store.Close()
 	simulated := newSimulatedStore(1, cells)
 	trials, err := store.Run(t.Context(), d, func(_ context.Context, job sweep.Job, _ string) ([]sweep.Trial, error) {
-		if !job.Trials[0].Control && (job.Plan.Load.Rate != 250 || len(job.Plan.Faults) != len(job.Trials)) {
+		if !job.Trials[0].Control && (job.Plan.Load.Rate != 250 || len(job.Plan.Faults) != 1 || len(job.Trials) != 1) {
 			t.Errorf("%s has the rate %v, and %d faults for %d trials", job.Name, job.Plan.Load.Rate,
 				len(job.Plan.Faults), len(job.Trials))
 		}
@@ -83,7 +83,9 @@ var slowLeader = map[CellID]simulatedCell{
 func TestProfileStopsAtItsTimeLimitAndContinuesWithALongerOne(t *testing.T) {
 	dir := t.TempDir()
 	options := defaultOptions()
-	options.TimeLimit = 2 * time.Minute
+	options.Faults = []string{"delay"}
+	options.Roles = []string{Leader}
+	options.TimeLimit = 15 * time.Second
 	first := runSimulated(t, dir, options, slowLeader)
 	short := mustRead(t, dir)
 	if short.Duration > options.TimeLimit || short.Cells[0].Tolerated.Open != OpenByTimeLimit {
@@ -266,20 +268,19 @@ func TestEveryIntensityIsAValidFault(t *testing.T) {
 		options.Hold = hold
 		d := mustDesign(t, options)
 		for _, fault := range Faults {
-			var trials []plannedTrial
 			scale := fault.Scale(hold)
-			for step, intensity := range scale {
-				trials = append(trials, plannedTrial{CellID: CellID{fault.Name, Leader}, intensity: intensity})
-				if step == 0 {
-					continue
-				}
-				if (intensity < scale[step-1]) != fault.IsLimit() || !isWithinFactor(intensity, scale[step-1], 1.45) {
-					t.Errorf("%s: %v follows %v", fault.Name, intensity, scale[step-1])
+			for step := 1; step < len(scale); step++ {
+				if (scale[step] < scale[step-1]) != fault.IsLimit() || !isWithinFactor(scale[step], scale[step-1], 1.45) {
+					t.Errorf("%s: %v follows %v", fault.Name, scale[step], scale[step-1])
 				}
 			}
+
 			isOffered := fault.Rank == OnRequest || slices.Contains(d.faultNames(), fault.Name)
-			if _, _, err := d.load(d.openLoad(quantity.Rate{PerS: 100}), d.timeline(trials)); err != nil && isOffered {
-				t.Errorf("%s for %v: %v", fault.Name, hold, err)
+			for _, intensity := range []float64{scale[0], scale[1], scale[len(scale)-1]} {
+				timeline := d.timeline(&plannedTrial{CellID: CellID{fault.Name, Leader}, intensity: intensity})
+				if _, _, err := d.load(d.openLoad(quantity.Rate{PerS: 100}), timeline); err != nil && isOffered {
+					t.Errorf("%s for %v: %v", fault.Name, hold, err)
+				}
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"brownout/internal/campaign/sweep"
 	"brownout/internal/quantity"
 )
 
@@ -22,19 +23,23 @@ type Fault struct {
 	mildest float64
 	// strongest returns the strongest intensity that a probe can verify within hold.
 	strongest func(hold time.Duration) float64
+	// knee is the intensity at which the search first looks for a latency of kneeLatency. A replicated write meets a
+	// delay about twice, and a pause of each second reaches the p95 only once it lasts 50 ms. For a single pause, it
+	// is where the search first looks for a failover.
+	knee float64
 	// follows is [FollowsHold] or [FollowsLoad] if that condition sets the fault's tolerated intensity and collapse.
 	follows      string
 	isLeaderOnly bool
 }
 
-// A Rank says how much of a profile's time a fault gets.
+// A Rank says whether a fault runs by default, and where its column stands in the figure.
 type Rank int
 
 // Values of [Rank], in the order of the figure's columns.
 const (
-	Main      Rank = iota // its curve comes first
-	OnRequest             // the same, but only if the user names it
-	Secondary             // its curve comes after the others
+	Main      Rank = iota
+	OnRequest      // it runs only if the user names it
+	Secondary
 )
 
 // The conditions of a profile from which a threshold may follow, whatever the store.
@@ -51,43 +56,67 @@ var Faults = []Fault{
 	{
 		Name: "delay", Title: "link delay", Kind: "net.delay", Unit: "ms",
 		params: "from: %s, plane: both, add: %s", mildest: 0.1, strongest: longestDelay,
+		knee: 25,
 	},
 	{
 		Name: "loss", Title: "packet loss", Kind: "net.loss", Unit: "%", Rank: Secondary,
 		params: "from: %s, plane: both, percent: %s", mildest: 0.5, strongest: fixedIntensity(100),
+		knee: 6.3,
 	},
 	{
 		Name: "bandwidth", Title: "bandwidth", Kind: "net.rate", Unit: "Mbit/s",
 		params: "from: %s, plane: both, limit: %s", mildest: 1000, strongest: fixedIntensity(0.1),
+		knee:    1.6,
 		follows: FollowsLoad,
 	},
 	{
 		Name: "fsync", Title: "fsync latency", Kind: "disk.delay", Unit: "ms",
 		params: "on: %s, op: fsync, add: %s", mildest: 0.1, strongest: longestDelay,
+		knee: 25,
 	},
 	{
 		Name: "cpu", Title: "CPU quota", Kind: "cpu.quota", Unit: "%",
 		params: "on: %s, percent: %s", mildest: 400, strongest: fixedIntensity(1),
+		knee:    12.5,
 		follows: FollowsLoad,
 	},
 	{
 		Name: "pause", Title: "pause", Kind: "process.pause", Unit: "ms", Rank: Secondary,
 		params: "on: %s, length: %s", mildest: 5, strongest: milliseconds,
+		knee:    630,
 		follows: FollowsHold,
 	},
 	{
 		Name: "gc", Title: "periodic GC pause", Kind: "gc.pause", Unit: "ms",
 		params: "on: %s, length: %s, every: 1s", mildest: 5, strongest: fixedIntensity(800),
+		knee: 100,
 	},
 	{
 		Name: "lock", Title: "lock hold time", Kind: "lock.hold", Unit: "ms", Rank: OnRequest,
 		params: "on: %s, add: %s", mildest: 0.2, strongest: longestLockHold,
+		knee: 25,
 	},
 	{
 		Name: "codec", Title: "padding in JSON", Kind: "codec.switch", Unit: "kB", Rank: OnRequest,
 		params: "on: %s, codec: json, bloat: %s", mildest: 1, strongest: fixedIntensity(250),
+		knee:    50,
 		follows: FollowsLoad, isLeaderOnly: true,
 	},
+}
+
+// kneeLatency is the limit on the latency, in ns, for which [Fault.knee] holds.
+const kneeLatency = 50e6
+
+// addsTime reports whether the fault's intensity is a time that requests may have to wait. The other faults do little
+// until a resource is saturated.
+func (f Fault) addsTime() bool { return f.Unit == "ms" }
+
+// expectedKnee returns the intensity at which a typical store misses a limit on the given metric.
+func (f Fault) expectedKnee(limit float64, limited sweep.Metric) float64 {
+	if f.addsTime() && limited.IsLatency() && limit > 0 {
+		return f.knee * limit / kneeLatency
+	}
+	return f.knee
 }
 
 func fixedIntensity(intensity float64) func(time.Duration) float64 {
@@ -122,14 +151,16 @@ func (f Fault) Format(intensity float64) string {
 }
 
 // entry returns the fault as an entry of a scenario's timeline.
-func (f Fault) entry(selector string, intensity float64, at, hold time.Duration) string {
+func (f Fault) entry(selector string, intensity float64, hold time.Duration) string {
 	params := fmt.Sprintf(f.params, selector, f.Format(intensity))
-	length := quantity.Duration(hold)
-	return fmt.Sprintf("{at: %s, for: %s, %s: {%s}}", quantity.Duration(at), length, f.Kind, params)
+	return fmt.Sprintf("{at: 0s, for: %s, %s: {%s}}", quantity.Duration(hold), f.Kind, params)
 }
 
 // A Scale lists the intensities that a search may test, from the mildest to the strongest.
 type Scale []float64
+
+// stepsPerDecade is the number of steps between an intensity and ten times that.
+const stepsPerDecade = 10
 
 // preferredNumbers is the Renard series R10, times 100. It divides a decade into ten nearly equal ratios.
 var preferredNumbers = []int{100, 125, 160, 200, 250, 320, 400, 500, 630, 800}
@@ -157,9 +188,7 @@ func (f Fault) Scale(hold time.Duration) Scale {
 	return scale
 }
 
-// intensityAt returns the intensity at a position that may lie between two steps.
-func (s Scale) intensityAt(position float64) float64 {
-	step := min(max(int(position), 0), len(s)-2)
-	fraction := position - float64(step)
-	return s[step] * math.Pow(s[step+1]/s[step], fraction)
+// positionOf returns where an intensity would lie among the steps.
+func (s Scale) positionOf(intensity float64) float64 {
+	return float64(len(s)-1) * math.Log(intensity/s[0]) / math.Log(s[len(s)-1]/s[0])
 }

@@ -1,10 +1,15 @@
 package profile
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"brownout/internal/campaign/sweep"
+)
 
 func TestGoodputIsThatOfTheReadsOrTheWritesWhicheverIsWorse(t *testing.T) {
-	// Half of the writes abort even without a fault. Some replies are to earlier reads.
-	baseline := requestCounts{reads: classCounts{80, 88}, writes: classCounts{80, 40}}
+	// Half of the writes abort even without a fault.
+	baseline := Baseline{ReadsInTime: 1, WritesInTime: 0.5}
 	for _, tt := range []struct {
 		name          string
 		reads, writes classCounts
@@ -58,7 +63,23 @@ func TestFailoversAmongCollapsesDoNotRaiseTheThreshold(t *testing.T) {
 	add(0.1, "", 11, 12, 17, 18, 19)
 	add(0.3, ByFailover, 15, 16, 16, 22, 22)
 
-	if got := locate(cell.collapseSamples(trials), 25, false); got.at < 10 || got.at > 11 || got.vanishesAt != 22 {
-		t.Errorf("got %+v, want a collapse from between the steps 10 and 11, which ends at 22", got)
+	if got := locate(cell.collapseSamples(trials), false); got.low != 10 || got.high != 11 {
+		t.Errorf("got %+v, want a collapse from between the steps 10 and 11", got)
+	}
+}
+
+func TestGoodputCountsRequestsAndSuccessesByTheirDueTime(t *testing.T) {
+	// The replies to the last 30 % of the requests arrive after the heal, but in time.
+	trial := recordedTrial{role: Leader, latency: slowBetween(0, testHold, 900*ms)}
+	observation, _ := trial.measure(t)
+	if rate := sweep.Goodput.FormatIn(trial.run(t)); observation.Goodput != 1 || rate != "200/s" {
+		t.Errorf("a share of %v and %s, want all of 200/s", observation.Goodput, rate)
+	}
+}
+
+func TestAStallIsACollapseEvenIfTheTimeoutOutlastsIt(t *testing.T) {
+	trial := recordedTrial{role: Leader, timeout: 10 * time.Second, latency: stalledUntil(testHold)}
+	if got, _ := trial.measure(t); got.Goodput >= CollapseGoodput {
+		t.Errorf("the goodput is %v", got.Goodput)
 	}
 }

@@ -2,6 +2,8 @@ package profile
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -16,132 +18,145 @@ import (
 
 const (
 	// controlDuration is how long a run without faults is under load, after the warm-up. It shows the pace of a load
-	// tool, and how busy the host is.
-	controlDuration = 4 * time.Second
-	// pauseBetweenTrials estimates the time that a trial adds to its fault: the recovery, the next baseline, and a
-	// share of starting and judging the run.
-	pauseBetweenTrials = 2 * time.Second
+	// tool, and how busy the host is. A run that only tests whether the store works takes smokeTestDuration.
+	controlDuration   = 4 * time.Second
+	smokeTestDuration = time.Second
+	// trialOverhead estimates the time that a trial adds to its fault: starting its cluster, the baseline, the recovery
+	// and the checks.
+	trialOverhead = 4 * time.Second
 	// minRecoveryTimeout is the shortest time that a store gets to recover from a trial.
 	minRecoveryTimeout = 20 * time.Second
 )
 
-// The number of trials in a run. A longer run saves starts of a cluster, but its trials cannot learn from each other.
-const (
-	minTrialsPerRun       = 6
-	preferredTrialsPerRun = 12
-	maxTrialsPerRun       = 18
-)
-
 // NextJob implements [sweep.Planner].
-func (d *Design) NextJob(done []sweep.Trial, version string) (_ sweep.Job, ok bool, err error) {
+func (d *Design) NextJob(done []sweep.Trial, version string) (job sweep.Job, ok bool, err error) {
 	state, err := newProgress(d.storedSettings, d.options.Shard, done)
-	if err != nil {
-		return sweep.Job{}, false, err
-	}
-	if state.needsCapacityRun(d.Settings) {
-		job, err := d.capacityJob(state, version)
-		return job, true, err
-	}
-	if d.needsLoadCheck(state) {
-		job, err := d.loadCheckJob(state, version)
-		return job, true, err
-	}
-
-	timeLeft := state.timeLeft(d.TimeLimit)
-	trials := chooseRun(state.wantedTrials(), int(timeLeft/state.trialDuration(d.Hold)))
-	if len(trials) == 0 {
-		return sweep.Job{}, false, nil
-	}
-	job, err := d.trialsJob(state, trials, version)
 	if err != nil {
 		return job, false, err
 	}
-	lastStart := time.Now().Add(timeLeft - state.trialDuration(d.Hold))
-	job.Pace(d.Hold, max(minRecoveryTimeout, 2*d.Hold), func() bool { return time.Now().Before(lastStart) })
-	return job, true, nil
+
+	trial, isWanted := state.nextTrial(d.Scenario.Seed)
+	// A default time limit does not leave the cells of a store that starts slowly unmeasured.
+	mayExceedLimit := d.options.TimeLimit == 0 && trial.urgency == firstTrialUrgency
+	switch {
+	case state.load == nil && d.FixedRate > 0:
+		job, err = d.smokeTestJob(state, version)
+	case state.needsCapacityRun(d.Settings):
+		job, err = d.capacityJob(state, version)
+	case d.needsLoadCheck(state):
+		job, err = d.loadCheckJob(state, version)
+	case isWanted && (mayExceedLimit || state.hasTimeForTrial(d.Settings, d.TimeLimit)):
+		job, err = d.trialJob(state, trial, version)
+	case state.lacksCapacity() && state.timeSpent < d.TimeLimit:
+		job, err = d.lateCapacityJob(state, version)
+	default:
+		return job, false, nil
+	}
+	return job, true, err
 }
 
-// timeLeft returns how long further trials may take. It keeps a reserve for judging the last run.
-func (p progress) timeLeft(limit time.Duration) time.Duration {
-	reserve := min(limit/20, 30*time.Second)
-	return max(limit-reserve-p.timeSpent, 0)
+// nextTrial returns the most urgent trial, and whether any is wanted. Among equally urgent ones, the choice is random
+// but seeded, so that drift of the host affects all cells alike.
+func (p progress) nextTrial(profileSeed uint64) (plannedTrial, bool) {
+	wanted := p.wantedTrials()
+	if len(wanted) == 0 {
+		return plannedTrial{}, false
+	}
+	seed.Stream(profileSeed, fmt.Sprintf("run %d of a profile", p.runs)).Shuffle(len(wanted),
+		func(i, k int) { wanted[i], wanted[k] = wanted[k], wanted[i] })
+	return slices.MaxFunc(wanted, func(a, b plannedTrial) int { return cmp.Compare(a.urgency, b.urgency) }), true
+}
+
+// lacksCapacity reports whether the trials have run at a rate that the user chose, and the capacity is still to be
+// searched for.
+func (p progress) lacksCapacity() bool {
+	return p.load != nil && p.load.Capacity == 0 && p.faultTrials > 0 && !p.triedLateCapacity
+}
+
+// hasTimeForTrial reports whether one more trial fits into a time limit, besides a late search for the capacity.
+func (p progress) hasTimeForTrial(settings Settings, limit time.Duration) bool {
+	var reserve time.Duration
+	if p.lacksCapacity() {
+		reserve = min(limit/20, 30*time.Second)
+	}
+	return p.timeSpent+p.trialDuration(settings.Hold)+reserve <= limit
 }
 
 // trialDuration estimates how long one more trial takes.
 func (p progress) trialDuration(hold time.Duration) time.Duration {
-	if p.faultTrials < preferredTrialsPerRun {
-		return hold + pauseBetweenTrials
+	if p.faultTrials == 0 {
+		return hold + trialOverhead
 	}
-	return max(p.timeSpent/time.Duration(p.faultTrials), hold)
+	return max(p.trialTime/time.Duration(p.faultTrials), hold)
 }
 
 // isUnfinished returns the value of [Results.Unfinished].
-func (p progress) isUnfinished(hold time.Duration) bool {
-	hasTime := p.timeLeft(p.timeLimit) >= p.trialDuration(hold)
+func (p progress) isUnfinished(settings Settings) bool {
+	hasTime := p.hasTimeForTrial(settings, p.timeLimit)
 	return slices.ContainsFunc(p.wantedTrials(), func(t plannedTrial) bool {
 		return hasTime || t.urgency >= firstPointsUrgency
 	})
 }
 
-// chooseRun returns the most urgent of the wanted trials that can share a run. limit is the number of trials for which
-// there is time. If that is ample, less urgent trials fill the run, to save starts of a cluster.
-func chooseRun(wanted []plannedTrial, limit int) (chosen []plannedTrial) {
-	const minRunsLeft = 6
-	preferred := min(preferredTrialsPerRun, limit/minRunsLeft)
-	slices.SortStableFunc(wanted, func(a, b plannedTrial) int { return cmp.Compare(b.urgency, a.urgency) })
-	for _, t := range wanted {
-		delaysOpenThreshold := t.urgency <= openWidth && wanted[0].urgency > openWidth
-		canWait := delaysOpenThreshold || t.urgency < wanted[0].urgency/3
-		isFull := canWait && len(chosen) >= max(preferred, minTrialsPerRun)
-		if isFull || len(chosen) >= min(limit, maxTrialsPerRun) {
-			break
+// smokeTestJob returns the run that tests whether the store serves the rate that the user chose.
+func (d *Design) smokeTestJob(state progress, version string) (sweep.Job, error) {
+	job, err := d.controlJob(state, "load", quantity.Rate{PerS: d.FixedRate}, smokeTestDuration, version)
+	job.Evaluate = d.evaluateCapacity
+	return job, err
+}
+
+// lateCapacityJob returns a run that measures the capacity after the trials, which did not depend on it. A store that
+// fails in it leaves a finding, and no error.
+func (d *Design) lateCapacityJob(state progress, version string) (sweep.Job, error) {
+	job, err := d.capacityJob(state, version)
+	job.Evaluate = func(finished sweep.FinishedRun, trials []sweep.Trial) error {
+		err := d.evaluateCapacity(finished, trials)
+		if failed, ok := errors.AsType[*StoreError](err); ok {
+			trials[0].Excluded = failed.Why
+			trials[0].Details, err = json.Marshal(observeRun(trials[0].Run, finished.Result))
 		}
-		if t.group == wanted[0].group {
-			chosen = append(chosen, t)
-		}
+		return err
 	}
-	return chosen
+	return job, err
 }
 
 // capacityJob returns the run that measures the store's capacity, or the throughput of a load tool.
 func (d *Design) capacityJob(state progress, version string) (sweep.Job, error) {
 	// Any share of the maximum makes the run search for the capacity. A small one cannot overload the host.
-	job, err := d.controlJob(state, "capacity", quantity.Rate{OfMax: 5}, version)
+	job, err := d.controlJob(state, "capacity", quantity.Rate{OfMax: 5}, controlDuration, version)
 	job.Evaluate = d.evaluateCapacity
 	return job, err
 }
 
 // controlJob returns a short run without faults.
-func (d *Design) controlJob(state progress, label string, rate quantity.Rate, version string) (sweep.Job, error) {
-	timeline := fmt.Sprintf("{warmup: %s, baseline: %s}", quantity.Duration(d.warmup()),
-		quantity.Duration(controlDuration))
+func (d *Design) controlJob(
+	state progress, label string, rate quantity.Rate, length time.Duration, version string,
+) (sweep.Job, error) {
+	timeline := fmt.Sprintf("{warmup: %s, baseline: %s}", quantity.Duration(d.warmup()), quantity.Duration(length))
 	job, err := d.newJob(state, label, d.openLoad(rate), timeline, version)
 	job.Trials = []sweep.Trial{{Setting: sweep.Setting{Control: true}, Block: state.runs, Attempt: 1}}
 	return job, err
 }
 
-// trialsJob returns the run of the given trials. Their order is random but seeded, so that drift of the host and the
-// age of the cluster affect all cells alike.
-func (d *Design) trialsJob(state progress, trials []plannedTrial, version string) (sweep.Job, error) {
-	seed.Stream(d.Scenario.Seed, fmt.Sprintf("run %d of a profile", state.runs)).Shuffle(len(trials),
-		func(i, k int) { trials[i], trials[k] = trials[k], trials[i] })
-	label := trials[0].FileName()
-	if slices.ContainsFunc(trials, func(t plannedTrial) bool { return t.CellID != trials[0].CellID }) {
-		label = "mixed"
+// trialJob returns the run of a trial. It has a fresh cluster, so that it inherits nothing from other trials.
+func (d *Design) trialJob(state progress, trial plannedTrial, version string) (sweep.Job, error) {
+	load := d.openLoad(quantity.Rate{PerS: state.load.Rate})
+	job, err := d.newJob(state, trial.FileName(), load, d.timeline(&trial), version)
+	if err != nil {
+		return job, err
 	}
-	job, err := d.newJob(state, label, d.openLoad(quantity.Rate{PerS: state.load.Rate}), d.timeline(trials), version)
-	for _, t := range trials {
-		job.Trials = append(job.Trials, sweep.Trial{Setting: t.setting(), Block: state.runs, Attempt: 1})
-	}
+
+	job.Trials = []sweep.Trial{{Setting: trial.setting(), Block: state.runs, Attempt: 1}}
+	job.EndOnRecovery(d.Hold, max(minRecoveryTimeout, 2*d.Hold))
 	for _, f := range d.FigureRows() {
 		if f != sweep.Goodput {
 			job.Queries = append(job.Queries, f.Query)
 		}
 	}
 	job.Evaluate = func(finished sweep.FinishedRun, trials []sweep.Trial) error {
-		return d.evaluateTrials(finished, job.Plan, trials)
+		return d.evaluateTrial(finished, job.Plan, &trials[0], state.baselines)
 	}
-	return job, err
+	return job, nil
 }
 
 // newJob returns a job without trials.
@@ -155,7 +170,7 @@ func (d *Design) newJob(state progress, label, load, timeline, version string) (
 	job.NoStacks = true
 	job.Progress = sweep.Progress{
 		TrialsDone: state.faultTrials,
-		TrialsLeft: int(state.timeLeft(d.TimeLimit) / (d.Hold + plan.TrialLeadTime)),
+		TrialsLeft: int(max(d.TimeLimit-state.timeSpent, 0) / (d.Hold + plan.TrialLeadTime)),
 		TimeLeft:   d.TimeLimit - state.timeSpent,
 		Qualifier:  "at most",
 	}
@@ -198,6 +213,7 @@ func (d *Design) Outline(done []sweep.Trial) (Outline, error) {
 		Name: d.Name, Shard: d.options.Shard, Settings: d.Settings, TrialsDone: state.faultTrials,
 		MaxDuration: max(d.TimeLimit-state.timeSpent, 0),
 	}
+	const pointsOfHarmlessCell = 2
 	minTrials := -state.faultTrials
 	for _, cell := range state.cells {
 		outline.Cells = append(outline.Cells, PlannedCell{
@@ -205,7 +221,7 @@ func (d *Design) Outline(done []sweep.Trial) (Outline, error) {
 			Mildest: cell.scale[0], Strongest: cell.scale[len(cell.scale)-1],
 		})
 		if cell.unsupported == "" {
-			minTrials += sweep.MinTrialsForInterval * (1 + len(curvePoints))
+			minTrials += sweep.MinTrialsForInterval * pointsOfHarmlessCell
 		}
 	}
 	outline.MinDuration = min(time.Duration(max(minTrials, 0))*state.trialDuration(d.Hold), outline.MaxDuration)

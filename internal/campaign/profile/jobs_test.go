@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/sweep"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 func TestRateOfTheTrialsFollowsFromTheLoadFlag(t *testing.T) {
-	for load, want := range map[string]float64{"25%": 51, "50% of max": 100, "70/s": 70} {
+	for load, want := range map[string]float64{"25%": 51, "50% of max": 100} {
 		options := defaultOptions()
 		options.Load = load
 		job, _, err := mustDesign(t, options).NextJob(nil, "test")
@@ -44,29 +46,61 @@ func TestRateOfTheTrialsFollowsFromTheLoadFlag(t *testing.T) {
 	}
 }
 
-func TestARunTakesTheMostUrgentTrialsOfOneGroup(t *testing.T) {
-	wanted := []plannedTrial{{urgency: 1}, {urgency: 50, group: "apart"}}
-	for _, urgency := range []float64{40, 100, 90, 80, 70, 60, 55, 2} {
-		wanted = append(wanted, plannedTrial{urgency: urgency})
-	}
-	for limit, want := range map[int][]float64{
-		2:  {100, 90},
-		20: {100, 90, 80, 70, 60, 55, 40},
-		99: {100, 90, 80, 70, 60, 55, 40, 2, 1},
-	} {
-		var got []float64
-		for _, trial := range chooseRun(slices.Clone(wanted), limit) {
-			got = append(got, trial.urgency)
+func TestAChosenRateStartsTheTrialsBeforeTheSearchForTheCapacity(t *testing.T) {
+	options := defaultOptions()
+	options.Load = "250/s"
+	options.TimeLimit = time.Minute
+	d := mustDesign(t, options)
+
+	var done []sweep.Trial
+	var searches []int
+	for {
+		job, ok, err := d.NextJob(done, "test")
+		if err != nil {
+			t.Fatal(err)
 		}
-		if !slices.Equal(got, want) {
-			t.Errorf("with time for %d trials: %v, want %v", limit, got, want)
+		if !ok {
+			break
+		}
+
+		trials := newSimulatedStore(1, nil).run(job.Name, job.Trials)
+		if job.Plan.Load.OfMax > 0 {
+			searches = append(searches, len(done))
+		} else if trials[0].Control {
+			trials[0].Details = []byte(`{"rate_per_s": 250}`)
+		}
+		done = append(done, trials...)
+	}
+
+	state, _ := newProgress(d.storedSettings, shard.Shard{}, done)
+	if !slices.Equal(searches, []int{len(done) - 1}) || state.faultTrials < 5 || state.load.Capacity == 0 {
+		t.Errorf("the runs %v of %d searched for the capacity: %+v", searches, len(done), state.load)
+	}
+}
+
+func TestEachClusterGetsItsKeysUnlessThatIsSlowOrUnwanted(t *testing.T) {
+	for override, want := range map[string]bool{
+		"seed=1":                      true,
+		"workload.keys.preload=false": false,
+		"workload.keys.count=1M":      false,
+		"workload.mix={get: 100%}":    false,
+	} {
+		job, _, err := mustDesign(t, defaultOptions(override)).NextJob(nil, "test")
+		if err != nil || job.Plan.Load.Preload != want {
+			t.Errorf("%s: want preload %v; error %v", override, want, err)
 		}
 	}
 }
 
-func TestFinishedThresholdsDoNotDelayOpenOnes(t *testing.T) {
-	wanted := slices.Repeat([]plannedTrial{{urgency: 4.1}, {urgency: 3.9}}, 7)
-	if got := chooseRun(wanted, 30); len(got) != 7 {
-		t.Errorf("chose %v, want only the 7 open thresholds", got)
+func TestOnlyADefaultTimeLimitGivesEveryCellOfASlowStoreATrial(t *testing.T) {
+	for limit, want := range map[time.Duration]bool{0: true, QuickTimeLimit: false} {
+		options := defaultOptions()
+		options.Quick = true
+		options.TimeLimit = limit
+		done := newSimulatedStore(1, nil).run("capacity", []sweep.Trial{{Setting: sweep.Setting{Control: true}}})
+		done[0].Duration = int64(time.Hour)
+		if _, goesOn, err := mustDesign(t, options).NextJob(done, "test"); goesOn != want || err != nil {
+			t.Errorf("--for %v: goes on: %v; error %v", limit, goesOn, err)
+		}
 	}
 }

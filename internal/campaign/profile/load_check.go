@@ -34,7 +34,7 @@ func (d *Design) needsLoadCheck(state progress) bool {
 }
 
 func (d *Design) loadCheckJob(state progress, version string) (sweep.Job, error) {
-	job, err := d.controlJob(state, "load", quantity.Rate{PerS: state.load.Rate}, version)
+	job, err := d.controlJob(state, "load", quantity.Rate{PerS: state.load.Rate}, controlDuration, version)
 	job.Evaluate = func(finished sweep.FinishedRun, trials []sweep.Trial) (err error) {
 		trial := &trials[0]
 		span := trial.Span("baseline")

@@ -3,7 +3,6 @@ package profile
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -47,6 +46,8 @@ type Observation struct {
 	// LoadCheck is set for a run that tests whether the host can carry the rate.
 	LoadCheck *LoadCheck `json:"load_check,omitempty"`
 
+	Baseline Baseline `json:"baseline,omitzero"`
+
 	Provider string `json:"provider,omitempty"` // the mechanism that injected the fault
 	// Metric is the value of the limit's metric during the fault, and Limit is the value that it was compared with.
 	Metric    float64 `json:"metric"`
@@ -77,6 +78,31 @@ type Observation struct {
 	Finding     *Finding    `json:"finding,omitempty"` // set if the store violated a guarantee or failed in that run
 }
 
+// A Baseline is what the clients saw before a fault.
+type Baseline struct {
+	Metric  float64 `json:"metric"` // the value of the limit's metric
+	Goodput float64 `json:"goodput_per_s"`
+	// The shares of the reads and of the writes that succeeded within their timeout.
+	ReadsInTime  float64 `json:"reads_in_time"`
+	WritesInTime float64 `json:"writes_in_time"`
+}
+
+func medianBaseline(all []Baseline) Baseline {
+	median := func(field func(Baseline) float64) float64 {
+		var values []float64
+		for _, b := range all {
+			values = append(values, field(b))
+		}
+		return stats.Median(values)
+	}
+	return Baseline{
+		Metric:       median(func(b Baseline) float64 { return b.Metric }),
+		Goodput:      median(func(b Baseline) float64 { return b.Goodput }),
+		ReadsInTime:  median(func(b Baseline) float64 { return b.ReadsInTime }),
+		WritesInTime: median(func(b Baseline) float64 { return b.WritesInTime }),
+	}
+}
+
 // A Consistency is the combined verdict of the checks of a store's data.
 type Consistency string
 
@@ -97,7 +123,7 @@ type Finding struct {
 	Guarantee *run.Breach `json:"guarantee,omitempty"`
 }
 
-// observeRun returns the part of an observation that all trials of a run share.
+// observeRun returns the part of an observation that follows from the verdict of its run.
 func observeRun(name string, res run.Result) Observation {
 	observation := Observation{Consistency: consistencyOf(res)}
 	if res.Verdict == run.Violation || res.Verdict == run.Fail {
@@ -149,7 +175,10 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 
 	observation := observeRun(trial.Run, res)
 	aborts := float64(all.Aborts) / span.Seconds()
-	observation.Capacity = cmp.Or(res.Load.MaxPerS, all.Rate+aborts) // A load tool has only its own pace.
+	observation.Capacity = res.Load.MaxPerS
+	if !d.basePlan.Load.Source().Adjustable { // A load tool has only its own pace.
+		observation.Capacity = all.Rate + aborts
+	}
 	observation.CapacityClients = res.Load.CapacityClients
 	observation.CapacityBound = res.Load.CapacityBound
 	observation.Rate = d.rateFor(observation.Capacity)
@@ -169,33 +198,36 @@ type StoreError struct {
 
 func (e *StoreError) Error() string { return "the store does not work without a fault: " + e.Why }
 
-// evaluateTrials stores an [Observation] in each trial of a finished run.
-func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials []sweep.Trial) (err error) {
-	clients := newClientView(finished, d.condition, p)
-	pointless := clients.calibrate(trials)
-	whole, _ := finished.Phase("run")
-
-	for i := range trials {
-		trial := &trials[i]
-		trial.Excluded = cmp.Or(trial.Excluded, pointless)
-		observation := observeRun(trial.Run, finished.Result)
-		observation.Replicas = replicasAfterTrial(finished.Result, i == len(trials)-1)
-		observation.TimeLimit = d.TimeLimit
-
-		if trial.Excluded == "" {
-			nextStart := whole.End
-			if i+1 < len(trials) {
-				nextStart = trials[i+1].Span("fault").Start
-			}
-			clients.observe(*trial, nextStart, &observation)
-			clients.observePool(*trial, d.poolLimit(finished.Result), &observation)
-		}
-
-		details, marshalErr := json.Marshal(observation)
-		trial.Details = details
-		err = errors.Join(err, marshalErr)
+// evaluateTrial stores an [Observation] in the trial of a finished run. earlier holds the baselines of the profile's
+// other trials.
+func (d *Design) evaluateTrial(finished sweep.FinishedRun, p *plan.Plan, trial *sweep.Trial, earlier []Baseline) (err error) {
+	observation := observeRun(trial.Run, finished.Result)
+	observation.TimeLimit = d.TimeLimit
+	if replication := finished.Result.Replication; replication != nil {
+		observation.Replicas = replication.Verdict
 	}
+
+	capBoundsAtTimeout(trial, d.FigureRows()[0], d.Timeout)
+	clients := newClientView(finished, d.condition, p)
+	observation.Baseline = clients.measureBaseline(trial.Span("baseline"))
+	whyPointless := clients.calibrate(append(slices.Clone(earlier), observation.Baseline))
+	trial.Excluded = cmp.Or(trial.Excluded, whyPointless)
+	if trial.Excluded == "" {
+		clients.observe(*trial, &observation)
+		clients.observePool(*trial, d.poolLimit(finished.Result), &observation)
+	}
+
+	trial.Details, err = json.Marshal(observation)
 	return err
+}
+
+// capBoundsAtTimeout lowers a latency that is only a bound to the timeout. The excess is the time for which unanswered
+// requests waited for a client, which differs from run to run and says nothing about the store.
+func capBoundsAtTimeout(trial *sweep.Trial, latency sweep.Metric, timeout time.Duration) {
+	if m := trial.Values[latency.String()]; m.IsOnlyBound() && m.Value > float64(timeout) {
+		m.Value, m.Low = float64(timeout), float64(timeout)
+		trial.Values[latency.String()] = m
+	}
 }
 
 // faultOf returns the result of a valid trial's fault.
@@ -210,9 +242,8 @@ type clientView struct {
 	condition metric.Condition
 	deadline  judge.Deadline
 
-	limit            float64       // the condition's limit in the metric's unit
-	baselineGoodput  float64       // in requests per second
-	baselineRequests requestCounts // the sum over all baselines
+	limit    float64  // the condition's limit in the metric's unit
+	baseline Baseline // the median of the profile's baselines so far
 }
 
 func newClientView(finished sweep.FinishedRun, condition metric.Condition, p *plan.Plan) *clientView {
@@ -222,27 +253,30 @@ func newClientView(finished sweep.FinishedRun, condition metric.Condition, p *pl
 	}
 }
 
-// calibrate sets the fault-free goodput, and resolves a limit that is relative to the baseline. It uses the median of
-// all baselines in the run, because a single baseline is short. It returns a reason if the run can show no threshold.
-func (v *clientView) calibrate(trials []sweep.Trial) (whyPointless string) {
-	var goodputs, values []float64
-	for _, trial := range trials {
-		baseline := trial.Span("baseline")
-		goodputs = append(goodputs, v.finished.Goodput(baseline))
-		values = append(values, v.measure(baseline).Value)
-		v.countRequests(baseline, &v.baselineRequests)
+func (v *clientView) measureBaseline(span run.Span) Baseline {
+	counts := v.countRequests(span, isNeverLate)
+	return Baseline{
+		Metric:       v.measure(span).Value,
+		Goodput:      v.finished.Goodput(span),
+		ReadsInTime:  counts.reads.share(),
+		WritesInTime: counts.writes.share(),
 	}
-	v.baselineGoodput = stats.Median(goodputs)
+}
+
+// calibrate sets the fault-free goodput, and resolves a limit that is relative to the baseline. It uses the median of
+// the baselines, because a single one is short. It returns a reason if the trial can show no threshold.
+func (v *clientView) calibrate(baselines []Baseline) (whyPointless string) {
+	v.baseline = medianBaseline(baselines)
 	if v.condition.Reference() != "" {
-		v.limit *= stats.Median(values)
+		v.limit *= v.baseline.Metric
 	}
 
-	if v.baselineGoodput == 0 {
+	if v.baseline.Goodput == 0 {
 		return "too few requests without a fault: raise --load"
 	}
-	if typical := stats.Median(values); !metric.ComparisonHolds(typical, v.condition.Cmp, v.limit) {
+	if !metric.ComparisonHolds(v.baseline.Metric, v.condition.Cmp, v.limit) {
 		return "the limit was not met before the fault: " + v.condition.MetricText() + " was " +
-			sweep.Format(typical, v.limitMetric().Unit())
+			sweep.Format(v.baseline.Metric, v.limitMetric().Unit())
 	}
 	return ""
 }
@@ -276,8 +310,9 @@ func (v *clientView) isWithinLimit(span run.Span) bool {
 	return m.Meets(v.condition.Cmp, v.limit)
 }
 
-// observe measures a valid trial. nextStart is when the next fault of the run began.
-func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Observation) {
+// observe measures a valid trial.
+func (v *clientView) observe(trial sweep.Trial, observation *Observation) {
+	whole, _ := v.finished.Phase("run")
 	span := trial.Span("fault")
 	healed := faultOf(v.finished, trial).End
 
@@ -286,9 +321,9 @@ func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Ob
 	observation.IsDisturbed = v.limitMetric().IsDisturbedIn(trial)
 	observation.Limit = v.limit
 	observation.OverLimit = !v.isWithinLimit(span)
-	observation.Goodput = v.goodputShare(span)
+	observation.Goodput = v.goodputShare(span, wasReleasedByHeal)
 	observation.RescuedBy = v.findRescue(trial, span, healed)
-	observation.Recovery, observation.NotRecovered = v.findRecovery(healed, nextStart)
+	observation.Recovery, observation.NotRecovered = v.findRecovery(healed, whole.End)
 }
 
 // findRescue returns how the service was restored before the end of a trial, or "" if it was not. It judges the
@@ -307,8 +342,9 @@ func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) 
 	if healed < span.End-recoveryStep { // A pause that ends by itself is no rescue.
 		lastPart = span
 	}
+	hasGoodput := v.servedNewRequest(lastPart) && v.goodputShare(lastPart, endsAfterPeriod) >= CollapseGoodput
 	switch {
-	case !v.servedNewRequest(lastPart) || !v.isWithinLimit(lastPart) || v.goodputShare(lastPart) < CollapseGoodput:
+	case !hasGoodput || !v.isWithinLimit(lastPart):
 		return ""
 	case v.requestShare(trial, lastPart) < v.requestShare(trial, trial.Span("baseline"))/2:
 		return ByAvoiding
@@ -316,8 +352,8 @@ func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) 
 	return ByLeavingBehind
 }
 
-// servedNewRequest reports whether a request both became due and succeeded in a period. At a low rate, late replies to
-// earlier requests alone can give a short period a good goodput.
+// servedNewRequest reports whether a request both became due and succeeded in a period. At a low rate, a short
+// period has too few requests for a share.
 func (v *clientView) servedNewRequest(span run.Span) bool {
 	for op := range v.finished.Operations(metric.Ops{Kind: metric.AllOps}, span) {
 		if span.Contains(op.Due) && span.Contains(op.Return) && op.Outcome == history.OK {
@@ -363,7 +399,7 @@ func (v *clientView) findRecovery(healed, until int64) (took time.Duration, notR
 	start := healed
 	for ; start+recoveryWindow <= until; start += recoveryStep {
 		window := run.Span{Start: start, End: start + recoveryWindow}
-		if v.isWithinLimit(window) && v.goodputShare(window) >= CollapseGoodput {
+		if v.isWithinLimit(window) && v.goodputShare(window, isNeverLate) >= CollapseGoodput {
 			return time.Duration(start - healed), false
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/history"
@@ -27,6 +28,7 @@ const (
 // A recordedTrial describes a run with one trial, under a load of 200 requests a second with a timeout of 1 s.
 type recordedTrial struct {
 	role, limit string
+	timeout     time.Duration // 0 for 1 s
 	interval    time.Duration // the time between two requests; 0 for the default load
 	// latency returns the latency of the request that is due at a time after the fault's start, and healthyLatency if
 	// the fault does not affect it.
@@ -42,6 +44,8 @@ type recordedTrial struct {
 	steal        float64
 	isUnverified bool
 	isUnreached  bool // whether the node stayed below its quota
+
+	earlierBaselines []Baseline
 }
 
 const healthyLatency = 2 * ms
@@ -73,9 +77,9 @@ func (r recordedTrial) history() (lines []byte) {
 		}
 		if r.waitsForClients {
 			op.Call = int64(max(due, end-cmp.Or(r.serviceTime, healthyLatency)))
-		} else if end > due+time.Second {
+		} else if timeout := cmp.Or(r.timeout, time.Second); end > due+timeout {
 			op.Outcome = history.Unknown
-			op.Return = int64(due + time.Second)
+			op.Return = int64(due + timeout)
 		}
 		lines = append(history.AppendJSON(lines, &op), '\n')
 	}
@@ -85,7 +89,6 @@ func (r recordedTrial) history() (lines []byte) {
 func (r recordedTrial) events(t *testing.T) (lines []byte) {
 	hostUsage := []run.HostCPUInterval{{Span: run.Span{End: int64(loadEnd)}, StolenCPU: r.steal}}
 	events := []run.Event{
-		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Start: int64(faultStart)})},
 		{T: int64(faultStart), Type: run.FaultFired, Fault: "f1"},
 		{Type: run.HostNoise, Phase: "fault", Data: run.Pack(run.HostData{CPUIntervals: hostUsage})},
 	}
@@ -110,14 +113,14 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	observation.TimeLimit, observation.IsDisturbed = 0, false
+	observation.TimeLimit, observation.IsDisturbed, observation.Baseline = 0, false, Baseline{}
 	return observation, trial.Excluded
 }
 
-// run returns the measured trial. A second trial is planned but never starts.
+// run returns the measured trial.
 func (r recordedTrial) run(t *testing.T) sweep.Trial {
 	t.Helper()
-	options := defaultOptions()
+	options := defaultOptions("workload.timeout=" + cmp.Or(r.timeout, time.Second).String())
 	options.Faults = []string{"fsync"}
 	if r.limit != "" {
 		options.Limit = r.limit
@@ -128,12 +131,12 @@ func (r recordedTrial) run(t *testing.T) sweep.Trial {
 		t.Fatal(err)
 	}
 	state.load = &Observation{Rate: 200}
+	state.baselines = r.earlierBaselines
 	planned := plannedTrial{CellID: CellID{Fault: "fsync", Role: r.role}, intensity: 10}
-	job, err := d.trialsJob(state, []plannedTrial{planned, planned}, "test")
+	job, err := d.trialJob(state, planned, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
-	job.Pace(testHold, time.Second, nil)
 	fault := run.Fault{
 		ID: "f1", Nodes: []string{"n1>n2", "n1>client"}, Start: int64(faultStart), End: int64(faultEnd),
 		Bit: run.EffectVerified, Overlap: 1,
@@ -184,7 +187,7 @@ func TestObservationOfATrial(t *testing.T) {
 		{
 			"CPU steal cannot explain great harm",
 			recordedTrial{role: Follower, latency: slowBetween(0, testHold-100*ms, 260*ms), steal: 0.3},
-			Observation{OverLimit: true, Goodput: 0.95},
+			Observation{OverLimit: true, Goodput: 1},
 		},
 		{
 			"a relative limit",
@@ -224,12 +227,12 @@ func TestObservationOfATrial(t *testing.T) {
 			recordedTrial{
 				role: Leader, latency: slowBetween(2700*ms, testHold, 400*ms), failoverAfter: 2700 * ms,
 			},
-			Observation{OverLimit: true, Goodput: 0.9},
+			Observation{OverLimit: true, Goodput: 1},
 		},
 		{
 			"a failover that does not help",
 			recordedTrial{role: Leader, latency: stalledUntil(testHold), failoverAfter: 1500 * ms},
-			Observation{OverLimit: true},
+			Observation{OverLimit: true, Goodput: 0.33}, // the requests of the last second
 		},
 		{
 			"a slow follower that wins an election is no failover",
@@ -254,7 +257,7 @@ func TestObservationOfATrial(t *testing.T) {
 		{
 			"replies that only the heal releases are no rescue",
 			recordedTrial{role: Leader, limit: "errors < 1%", latency: stalledUntil(testHold)},
-			Observation{OverLimit: true},
+			Observation{OverLimit: true, Goodput: 0.33}, // the requests of the last second
 		},
 		{
 			"nor are they if the heal comes a little early",
@@ -318,6 +321,17 @@ func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
 	}
 }
 
+func TestOneSlowBaselineNeitherExcludesATrialNorMovesARelativeLimit(t *testing.T) {
+	usual := Baseline{Metric: float64(healthyLatency), Goodput: 200, ReadsInTime: 1, WritesInTime: 1}
+	for limit, want := range map[string]time.Duration{"p95 < 50ms": 50 * ms, "p95 < 3x baseline": 3 * healthyLatency} {
+		trial := recordedTrial{role: Leader, limit: limit, latency: slowBetween(-time.Second, 0, 60*ms)}
+		trial.earlierBaselines = []Baseline{usual, usual}
+		if got, excluded := trial.measure(t); excluded != "" || got.Limit != float64(want) {
+			t.Errorf("%s: the limit is %v; excluded: %q", limit, got.Limit, excluded)
+		}
+	}
+}
+
 func TestTrialsCountOnAModeratelyBusyHostWhateverTheirOutcome(t *testing.T) {
 	for _, latency := range []time.Duration{20 * ms, 60 * ms, 150 * ms, time.Minute} {
 		trial := recordedTrial{role: Leader, latency: slowBetween(0, testHold, latency), steal: 0.3}
@@ -363,6 +377,19 @@ func TestConsistencyOfARun(t *testing.T) {
 	} {
 		if got := consistencyOf(tt.res); got != tt.want {
 			t.Errorf("%+v: %s, want %s", tt.res, got, tt.want)
+		}
+	}
+}
+
+func TestALatencyThatIsOnlyABoundIsAtMostTheTimeout(t *testing.T) {
+	trial := sweep.Trial{Values: map[string]metric.Measurement{
+		"p95": {Value: 1.4e9, Low: 1.4e9, IsLowerBound: true},
+		"p99": {Value: 1.4e9},
+	}}
+	for name, want := range map[string]string{"p95": ">1s", "p99": "1.4s"} {
+		capBoundsAtTimeout(&trial, sweep.NewMetric(name), time.Second)
+		if got := sweep.NewMetric(name).FormatIn(trial); got != want {
+			t.Errorf("%s is %s, want %s", name, got, want)
 		}
 	}
 }

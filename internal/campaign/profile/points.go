@@ -18,13 +18,15 @@ func (s Settings) LimitMetric() sweep.Metric {
 
 // FigureRows returns the metrics of the figure: latency, goodput, downtime, and any other that the limit is on.
 func (s Settings) FigureRows() []sweep.Metric {
-	rows := []sweep.Metric{sweep.NewMetric("p95"), sweep.Goodput, sweep.Downtime}
-	if s.Method < CurrentMethod {
+	rows := []sweep.Metric{sweep.NewMetric("p95"), sweep.Goodput, sweep.Outage}
+	if s.Method < methodWithValues {
 		rows[1] = sweep.NewMetric(metric.Throughput)
 	}
 
 	if limited := s.LimitMetric(); limited.IsLatency() {
 		rows[0] = limited
+	} else if limited == sweep.Downtime { // The limit may concern short gaps too.
+		rows[2] = limited
 	} else if !slices.Contains(rows, limited) {
 		rows = append(rows, limited)
 	}

@@ -5,7 +5,6 @@ package profile
 import (
 	"cmp"
 	"iter"
-	"math"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
@@ -32,7 +31,7 @@ func (v *clientView) observePool(trial sweep.Trial, limit run.ClientLimit, obser
 		return
 	}
 	span := trial.Span("fault")
-	differ := func(a, b float64) bool { return logDistance(a, b) > math.Log(maxPoolFactor) }
+	differ := func(a, b float64) bool { return max(a, b) > maxPoolFactor*min(a, b) }
 
 	if observation.OverLimit {
 		best := v.measureIn(v.withoutClientWaits(), span)
@@ -111,30 +110,31 @@ func (v *clientView) serviceTimes(ops metric.Ops, _ bool, spans []run.Span) iter
 	}
 }
 
-// shareServedInTime returns the share of the requests that the store got in a period and served within it, each in less
-// than the timeout. It is the best goodput that more clients could have had.
+// shareServedInTime returns the share of the requests that the store got during the fault and served in less than the
+// timeout. It is the best goodput that more clients could have had.
 func (v *clientView) shareServedInTime(span run.Span) float64 {
 	var counts requestCounts
 	for op := range v.sentDuring(metric.Ops{Kind: metric.AllOps}, span) {
 		counts.classOf(op).offered++
 		wasSlow := v.deadline.Late(op) && !v.deadline.FailedOnlyByClientWait(op)
-		if op.Outcome == history.OK && !wasSlow && span.Contains(op.Return) {
+		if op.Outcome == history.OK && !wasSlow && !wasReleasedByHeal(op, span) {
 			counts.classOf(op).inTime++
 		}
 	}
 
-	if share, ok := counts.worstShare(v.baselineRequests); ok {
+	if share, ok := counts.worstShare(v.baseline); ok {
 		return share
 	}
-	return max(counts.reads.share(), counts.writes.share())
+	all := classCounts{counts.reads.offered + counts.writes.offered, counts.reads.inTime + counts.writes.inTime}
+	return float64(all.inTime) / float64(max(all.offered, 1))
 }
 
 // trialsJustBeyond returns the valid trials from a threshold up to twice its intensity, or up to the end of its
-// interval.
-func (c *cellState) trialsJustBeyond(at, high float64) (trials []*cellTrial) {
-	const nearSteps = 3
+// bracket.
+func (c *cellState) trialsJustBeyond(at, high int) (trials []*cellTrial) {
+	const nearSteps = 2
 	for _, t := range c.validTrials() {
-		if step := float64(t.step); step >= at && step <= max(at+nearSteps, math.Ceil(high)) {
+		if t.step >= at && t.step <= max(at+nearSteps, high) {
 			trials = append(trials, t)
 		}
 	}

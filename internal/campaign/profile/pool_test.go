@@ -33,7 +33,7 @@ func TestThePoolIsBlamedOnlyIfMoreClientsCouldChangeTheOutcome(t *testing.T) {
 
 func TestRequestsSentAfterTheHealDoNotExcuseTheStore(t *testing.T) {
 	got, _ := recordedTrial{role: Leader, latency: stalledUntil(testHold), waitsForClients: true}.measure(t)
-	if !got.OverLimit || got.Goodput > 0.1 || got.OverLimitBy != "" || got.CollapsedBy != "" {
+	if !got.OverLimit || got.Goodput >= CollapseGoodput || got.OverLimitBy != "" || got.CollapsedBy != "" {
 		t.Errorf("%+v, want harm that the store has caused", got)
 	}
 }

@@ -16,32 +16,17 @@ import (
 type progress struct {
 	load         *Observation // the highest measured capacity, and its rate; nil until a run has measured them
 	capacityRuns int          // the number of valid runs that measured the capacity
-	loadChecks   []LoadCheck
-	cells        []*cellState
-	findings     []Finding // one for each run that has a finding
-	runs         int
-	faultTrials  int
-	timeSpent    time.Duration
-	timeLimit    time.Duration // that of the latest trial
-}
-
-// A cellState holds the finished trials of one cell.
-type cellState struct {
-	CellID
-	method      int // see [Settings.Method]
-	fault       Fault
-	scale       Scale
-	unsupported string // why the fault cannot be injected, or ""
-	trials      []*cellTrial
-}
-
-// A cellTrial is a finished trial of a cell.
-type cellTrial struct {
-	sweep.Trial
-	Observation
-	step int
-	// hadOwnRun is set if no other cell had a trial in the same run. Only then can the run's finding be attributed.
-	hadOwnRun bool
+	// triedLateCapacity is set if a run after the first trial has searched for the capacity.
+	triedLateCapacity bool
+	loadChecks        []LoadCheck
+	cells             []*cellState
+	findings          []Finding // one for each run that has a finding
+	runs              int
+	faultTrials       int
+	baselines         []Baseline    // those of the valid trials
+	timeSpent         time.Duration // including the runs without a fault
+	trialTime         time.Duration
+	timeLimit         time.Duration // that of the latest trial
 }
 
 // The indexes of a trial's [sweep.Setting.Levels].
@@ -79,7 +64,11 @@ func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial
 		}
 		if part.Has(i) {
 			p.cells = append(p.cells, &cellState{
-				CellID: id, method: settings.Method, fault: fault, scale: fault.Scale(settings.Hold),
+				CellID:      id,
+				method:      settings.Method,
+				fault:       fault,
+				scale:       fault.Scale(settings.Hold),
+				limitMetric: settings.LimitMetric(),
 				unsupported: settings.Unsupported[id.Fault],
 			})
 		}
@@ -97,7 +86,7 @@ func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial
 	}
 	for _, cell := range p.cells {
 		for _, t := range cell.trials {
-			if settings.Method < CurrentMethod {
+			if settings.Method < methodWithValues {
 				t.upgrade(settings.Settings)
 			}
 		}
@@ -121,6 +110,7 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 		}
 	}
 	if trial.Control {
+		p.triedLateCapacity = p.faultTrials > 0
 		switch {
 		case trial.Excluded != "":
 		case observation.LoadCheck != nil:
@@ -140,6 +130,10 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 		if step >= 0 {
 			cell.trials = append(cell.trials, &cellTrial{trial, observation, step, hadOwnRun})
 			p.faultTrials++
+			p.trialTime += time.Duration(trial.Duration)
+			if trial.Excluded == "" {
+				p.baselines = append(p.baselines, observation.Baseline)
+			}
 			return nil
 		}
 	}
@@ -163,113 +157,4 @@ func (p progress) needsCapacityRun(settings Settings) bool {
 
 	setsLoad := settings.rateFor(2*p.load.Capacity) > settings.rateFor(p.load.Capacity)
 	return setsLoad && interference.IsMeasurable(p.load.Steal) && p.capacityRuns < maxRuns
-}
-
-// validTrials returns the cell's trials that count.
-func (c *cellState) validTrials() []*cellTrial {
-	return slices.DeleteFunc(slices.Clone(c.trials), func(t *cellTrial) bool { return t.Excluded != "" })
-}
-
-// countValid returns the number of valid trials from step low to step high.
-func (c *cellState) countValid(low, high float64) (n int) {
-	for _, t := range c.trials {
-		if t.Excluded == "" && float64(t.step) >= low && float64(t.step) <= high {
-			n++
-		}
-	}
-	return n
-}
-
-// cellLocations holds the three thresholds of a cell.
-type cellLocations struct {
-	tolerated, collapse, rescue location
-	rescuedBy                   string // the way in which the store rescues itself, if it does
-}
-
-// locateThresholds finds the cell's thresholds from its valid trials.
-func (c *cellState) locateThresholds() (l cellLocations) {
-	var overLimit, rescued []sample
-	trials := c.validTrials()
-	for _, t := range trials {
-		overLimit = append(overLimit, newSample(t.step, t.OverLimit, logDistance(t.Metric, t.Limit)))
-	}
-	l.tolerated = locate(overLimit, len(c.scale), false)
-	l.collapse = locate(c.collapseSamples(trials), len(c.scale), false)
-	l.rescuedBy = mainRescue(trials, l.tolerated)
-	for _, t := range trials {
-		rescued = append(rescued, newSample(t.step, l.isRescue(t), 1))
-	}
-	l.rescue = locate(rescued, len(c.scale), true)
-	// An election takes a random time, so a single trial cannot show that there is no rescue.
-	if l.rescue.state == NotReached && l.tolerated.state != NotReached &&
-		c.countValid(l.rescue.at, l.rescue.at) < minTrialsAtStrongest {
-		l.rescue.nextTest = l.rescue.at
-		l.rescue.isDoubtful = true
-	}
-	return l
-}
-
-// collapseSamples returns the trials' evidence on a collapse. A trial that lost its goodput before a failover does not
-// show that the store withstands that intensity. It counts only beyond all collapses, where it shows that they end.
-func (c *cellState) collapseSamples(trials []*cellTrial) (samples []sample) {
-	strongestCollapse := -1
-	for _, t := range trials {
-		if c.isCollapse(t) {
-			strongestCollapse = max(strongestCollapse, t.step)
-		}
-	}
-
-	for _, t := range trials {
-		lostBeforeFailover := t.Goodput < CollapseGoodput && !c.isCollapse(t)
-		if lostBeforeFailover && t.step < strongestCollapse {
-			continue
-		}
-		samples = append(samples, newSample(t.step, c.isCollapse(t), t.Goodput-CollapseGoodput))
-	}
-	return samples
-}
-
-// isCollapse reports whether a trial lost half of its goodput. One with a failover does not count, because its loss is
-// the failover's duration divided by the hold. Method 0 counted it.
-func (c *cellState) isCollapse(t *cellTrial) bool {
-	followsHold := t.RescuedBy == ByFailover && c.method > 0
-	return t.Goodput < CollapseGoodput && !followsHold
-}
-
-// mainRescue returns [ByFailover] if any trial had one, and otherwise the more frequent way of rescue from the
-// tolerated intensity on.
-func mainRescue(trials []*cellTrial, tolerated location) string {
-	counts := map[string]int{}
-	for _, t := range trials {
-		if t.RescuedBy == ByFailover {
-			return ByFailover
-		}
-		if float64(t.step) >= tolerated.at {
-			counts[t.RescuedBy]++
-		}
-	}
-	if counts[ByAvoiding] > counts[ByLeavingBehind] {
-		return ByAvoiding
-	}
-	return ByLeavingBehind
-}
-
-// isRescue reports whether the store rescued itself in a trial. Good service at the end of a fault counts only from the
-// tolerated intensity on, because milder faults need no rescue. It does not count in a cell that has failovers, where
-// it is chance near the limit.
-func (l cellLocations) isRescue(t *cellTrial) bool {
-	if l.rescuedBy == ByFailover {
-		return t.RescuedBy == ByFailover
-	}
-	isHarmful := l.tolerated.state != NotReached && float64(t.step) >= l.tolerated.at
-	return t.RescuedBy != "" && isHarmful
-}
-
-// ownFinding returns the first trial of the cell that had a run of its own with a finding, and whether there is one.
-func (c *cellState) ownFinding() (*cellTrial, bool) {
-	i := slices.IndexFunc(c.trials, func(t *cellTrial) bool { return t.hadOwnRun && t.Finding != nil })
-	if i < 0 {
-		return nil, false
-	}
-	return c.trials[i], true
 }

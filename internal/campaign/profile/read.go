@@ -98,7 +98,7 @@ func (r *Results) addShard(dir string, state sweep.State, trials []sweep.Trial) 
 		r.Cells[i].Plotted = r.placePoints(r.Cells[i], r.faultTrials)
 		r.trialRows = append(r.trialRows, newTrialRows(cell)...)
 	}
-	r.Unfinished = r.Unfinished || (settings.Method == CurrentMethod && p.isUnfinished(settings.Hold))
+	r.Unfinished = r.Unfinished || (settings.Method == CurrentMethod && p.isUnfinished(settings.Settings))
 	r.Trials += p.faultTrials
 	r.Duration += p.timeSpent
 	r.Findings = append(r.Findings, p.findings...)
@@ -108,6 +108,10 @@ func (r *Results) addShard(dir string, state sweep.State, trials []sweep.Trial) 
 
 // describeSetup describes the host, the target and the load from the last readable run among the trials.
 func (r *Results) describeSetup(trials []sweep.Trial) {
+	// A late search for the capacity had another load than the trials.
+	if n := len(trials); n > 1 && trials[n-1].Control && !trials[n-2].Control {
+		trials = trials[:n-1]
+	}
 	for _, trial := range slices.Backward(trials) {
 		files := run.FS(trial.Dir())
 		var p plan.Plan

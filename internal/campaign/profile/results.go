@@ -91,16 +91,18 @@ const (
 	OpenByVerification = "unverified" // the probes cannot verify the intensities that would decide it
 )
 
-// A Threshold is the intensity at which half of the trials show an effect.
+// A Threshold is the intensity from which most trials show an effect.
 type Threshold struct {
 	State ThresholdState `json:"state"`
 	// Value is the estimate. If the state is [NotReached], it is the strongest tested intensity, and if the state is
 	// [BelowTested], the mildest. A [Bounded] threshold is at least this strong. For [LeftOut], it is 0.
 	Value float64 `json:"value"`
-	// Low and High are the ends of the 95 % confidence interval. They are set only if the state is [Found].
-	Low  float64 `json:"low,omitempty"`
-	High float64 `json:"high,omitempty"`
-	// Open is set if the interval spans more than a factor of 2.5 or the state is in doubt. It gives the reason.
+	// Low and High enclose the threshold, and Basis says how they and Value were obtained: [BasisBracket],
+	// [BasisInterpolation] or [BasisFit]. They are set only if the state is [Found].
+	Low   float64 `json:"low,omitempty"`
+	High  float64 `json:"high,omitempty"`
+	Basis string  `json:"basis,omitempty"`
+	// Open is set if the tested bracket spans more than a factor of 2.5 or the state is in doubt. It gives the reason.
 	Open string `json:"open,omitempty"`
 	// ClientLimited is set if the threshold describes a fixed pool of clients, so that it may be higher with more.
 	ClientLimited bool `json:"client_limited,omitempty"`
@@ -256,18 +258,21 @@ func (c *cellState) whyUnmeasured() string {
 	return "the profile ended before its first trial"
 }
 
-// newThreshold converts a location to intensities.
-func (c *cellState) newThreshold(l location) Threshold {
-	intensityAt := func(position float64) float64 { return quantity.RoundToDigits(c.scale.intensityAt(position), 3) }
-	t := Threshold{State: l.state, Value: intensityAt(l.at)}
+// bracketOf converts a location to intensities.
+func (c *cellState) bracketOf(l location) Threshold {
+	t := Threshold{State: l.state, Value: c.scale[l.at]}
 	if l.state == Found {
-		t.Low = min(intensityAt(l.low), intensityAt(l.high))
-		t.High = max(intensityAt(l.low), intensityAt(l.high))
+		t.Basis = BasisBracket
+		t.Value = roundIntensity(math.Sqrt(c.scale[l.before] * c.scale[l.at]))
+		t.Low, t.High = min(c.scale[l.low], c.scale[l.high]), max(c.scale[l.low], c.scale[l.high])
 	}
-	if l.isDoubtful || l.width() > openWidth || (l.state == BelowTested && l.at > 0) {
-		_, _, stop := c.nextStepsFor(l)
-		t.Open = cmp.Or(string(stop), OpenByTimeLimit)
-	}
+	return t
+}
+
+// newThreshold returns the bracket of a location, and why it is open.
+func (c *cellState) newThreshold(l location) Threshold {
+	t := c.bracketOf(l)
+	t.Open = c.whyOpen(l)
 
 	deciding := c.trialsJustBeyond(l.at, l.high)
 	undisturbed := slices.DeleteFunc(slices.Clone(deciding), func(t *cellTrial) bool { return t.IsDisturbed })
@@ -277,9 +282,11 @@ func (c *cellState) newThreshold(l location) Threshold {
 	return t
 }
 
+func roundIntensity(intensity float64) float64 { return quantity.RoundToDigits(intensity, 3) }
+
 // harmThresholds returns the tolerated intensity and the collapse of a cell.
 func (c *cellState) harmThresholds(l cellLocations) (tolerated, collapse Threshold) {
-	tolerated = c.newThreshold(l.tolerated)
+	tolerated = c.estimateTolerated(c.newThreshold(l.tolerated), l.tolerated)
 	collapse = c.newThreshold(l.collapse)
 	if c.method == 0 {
 		tolerated.ClientLimited = c.isClientLimited(l.tolerated)
@@ -332,10 +339,7 @@ func (c *cellState) points(l cellLocations) (points []Point) {
 	for step, intensity := range c.scale {
 		point := Point{Intensity: intensity}
 		var metrics, limits, goodputs []float64
-		for _, t := range c.validTrials() {
-			if t.step != step {
-				continue
-			}
+		for _, t := range c.trialsAt(step) {
 			metrics = append(metrics, t.Metric)
 			limits = append(limits, t.Limit)
 			goodputs = append(goodputs, t.Goodput)
@@ -364,42 +368,5 @@ func (c *cellState) exampleStep(tolerated location) int {
 	if tolerated.state == NotReached {
 		return strongest
 	}
-	return min(int(math.Ceil(tolerated.high))+1, strongest)
-}
-
-func (c *cellState) strongestStepInRun(name string) (step int) {
-	for _, t := range c.trials {
-		if t.Run == name {
-			step = max(step, t.step)
-		}
-	}
-	return step
-}
-
-// consistencyOfCell returns the verdict of the checks for one cell. A violation in a run of several cells makes the
-// verdict unknown, until the cell has passed a repeat and another cell of that run has repeated the violation.
-func (p progress) consistencyOfCell(c *cellState) Consistency {
-	verdicts := map[Consistency]bool{}
-	for _, t := range c.trials {
-		switch {
-		case t.Consistency != Violated || t.hadOwnRun:
-			verdicts[t.Consistency] = true
-		case slices.Contains(c.suspectTrials(), t) || !p.isViolationAttributed(t.Run):
-			verdicts[ConsistencyUnknown] = true
-		}
-	}
-	for _, verdict := range []Consistency{Violated, ConsistencyUnknown, Consistent} {
-		if verdicts[verdict] {
-			return verdict
-		}
-	}
-	return NotChecked
-}
-
-// isViolationAttributed reports whether a cell that took part in the named run has caused a violation on its own.
-func (p progress) isViolationAttributed(name string) bool {
-	return slices.ContainsFunc(p.cells, func(c *cellState) bool {
-		return slices.ContainsFunc(c.trials, func(t *cellTrial) bool { return t.Run == name }) &&
-			slices.ContainsFunc(c.trials, func(t *cellTrial) bool { return t.hadOwnRun && t.Consistency == Violated })
-	})
+	return min(tolerated.high+2, strongest)
 }

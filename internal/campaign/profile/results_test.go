@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -162,7 +161,7 @@ func TestDamagedSettingsAreRefused(t *testing.T) {
 	}
 }
 
-func TestRunOfSeveralCellsIsPacedAndSamplesNoStacks(t *testing.T) {
+func TestRunOfATrialEndsOnRecoveryAndSamplesNoStacks(t *testing.T) {
 	d := mustDesign(t, defaultOptions())
 	capacity, _, err := d.NextJob(nil, "test")
 	if err != nil {
@@ -172,9 +171,9 @@ func TestRunOfSeveralCellsIsPacedAndSamplesNoStacks(t *testing.T) {
 	if err != nil || job.Schedule == nil {
 		t.Fatalf("schedule %v, error %v", job.Schedule, err)
 	}
-	lacksFault := func(trial sweep.Trial) bool { return trial.FaultID == "" }
-	if job.Name != "002-mixed" || !job.NoStacks || job.Schedule.MinLength != testHold ||
-		slices.ContainsFunc(job.Trials, lacksFault) || d.Timeout != job.Plan.Load.Timeout {
+	trial := job.Trials[0]
+	if job.Name != "002-"+cellOf(trial).FileName() || !job.NoStacks || job.Schedule.MinLength != testHold ||
+		trial.FaultID == "" || d.Timeout != job.Plan.Load.Timeout {
 		t.Errorf("unexpected job %s with %+v", job.Name, job.Schedule)
 	}
 }

@@ -1,59 +1,47 @@
 package profile
 
+// This file chooses the next trial. Every cell first gets its strongest intensity. The remaining time goes to the
+// widest brackets, and then to repeats of the trials on which the thresholds rest.
+
 import (
-	"maps"
+	"cmp"
 	"math"
 	"slices"
 
 	"brownout/internal/campaign/sweep"
 )
 
-// Widths of a threshold's confidence interval, in steps. Ten steps are a factor of ten.
-const (
-	targetWidth = 2.5 // the search for a threshold ends at this width, a factor of 1.8
-	openWidth   = 4.0 // a threshold with a wider interval, a factor of 2.5, is reported as open
-)
+// openWidth is the width in steps, a factor of 2.5, above which a bracket is reported as open.
+const openWidth = 4
 
 const (
-	// minTrialsAtStrongest is how often the strongest intensity is tested. It decides whether a cell has an effect at
-	// all.
+	// minTrialsAtStrongest is how often the strongest intensity must lack a rescue. An election takes a random time.
 	minTrialsAtStrongest = 2
-	// The search gives up on a noisy threshold after this many trials within its interval, or at one doubtful step.
-	// An open threshold gets twice as many within its interval, once the other thresholds are no longer open.
-	maxTrialsInInterval = 14
-	maxTrialsAtOneStep  = 6
+	// The search gives up on a noisy threshold after this many trials within its bracket, or at one doubtful step.
+	maxTrialsInBracket = 18
+	maxTrialsAtOneStep = 6
 	// maxExcessUnverified is by how many the unverified trials of a cell may outnumber its valid ones.
 	maxExcessUnverified = 6
 )
 
-// Urgencies of the trials that do not narrow an interval. A trial that does has the interval's width as its urgency.
+// Urgencies of the trials that do not narrow a bracket. A trial that does has the width of the gap in which it lies.
 const (
-	firstTrialUrgency   = 100
-	firstPointsUrgency  = 90 // without such a trial, a curve has no shape
-	attributionUrgency  = 12 // finds the cell that caused a finding
-	doubtUrgency        = 6
-	confirmationUrgency = 3.5
-	repeatUrgency       = 2 // gives a point of the curve its interval
+	firstTrialUrgency  = 100
+	firstPointsUrgency = 90 // without such a trial, a harmful cell has no curve
+	calmTrialUrgency   = 25 // a prediction from a disturbed trial would miss
+	predictionUrgency  = 20 // such a trial is likely to give an estimate at once
+	doubtUrgency       = 4.5
+	shapeUrgency       = 3 // fills a gap in the curve
+	// A point's second trial has this urgency, and its third half of it.
+	thresholdRepeatUrgency = 2.5
+	pointRepeatUrgency     = 1
 )
-
-// curvePoints are tested in every cell, besides the strongest intensity. They give the curve its shape away from the
-// thresholds. A harmless cell needs them too: a store may drop a very slow node, and wait for a moderately slow one.
-var curvePoints = []struct {
-	position                           float64 // as a share of the scale
-	ifHarmful, ifHarmless, ifSecondary float64 // urgencies
-}{
-	{0.67, firstPointsUrgency + 1, firstPointsUrgency + 1, 50},
-	{0.22, firstPointsUrgency, firstPointsUrgency, 5},
-	{0.83, 80, 5, 5},
-	{0.45, 60, 3, 3},
-}
 
 // A plannedTrial is a trial that the search wants to run.
 type plannedTrial struct {
 	CellID
 	intensity float64
 	urgency   float64
-	group     string // only trials of the same group share a run
 }
 
 func (t plannedTrial) setting() sweep.Setting {
@@ -65,221 +53,213 @@ func (t plannedTrial) setting() sweep.Setting {
 	return sweep.Setting{Levels: levels}
 }
 
-// wantedTrials returns the next trials of all cells, or none if the profile is complete.
+// A wish is a step at which a cell wants a trial. Its zero value wants none.
+type wish struct {
+	step    int
+	urgency float64
+}
+
+// wantedTrials returns the most urgent trial of each cell, or none if the profile is complete.
 func (p progress) wantedTrials() (wanted []plannedTrial) {
 	for _, cell := range p.cells {
-		wanted = append(wanted, cell.wantedTrials()...)
-	}
-	return wanted
-}
-
-// wantedTrials returns the cell's next trials.
-//
-// The checks judge a whole run, so a finding in a run of several cells blames none of them. Each of these cells then
-// repeats its trials in a run of its own, except that the harmless cells first try to clear themselves together. The
-// cells that have caused a finding stay apart from the others afterwards.
-func (c *cellState) wantedTrials() (wanted []plannedTrial) {
-	urgencies := c.wantedSteps()
-	group := ""
-	if _, ok := c.ownFinding(); ok {
-		group = "cells with a finding"
-	} else if suspects := c.suspectTrials(); suspects != nil {
-		group = "harmless suspects"
-		for _, t := range suspects {
-			urgencies[t.step] = max(urgencies[t.step], attributionUrgency)
-			if t.OverLimit || t.Run != suspects[0].Run {
-				group = c.FileName()
-			}
-		}
-	}
-	for step, intensity := range c.scale {
-		if urgency, ok := urgencies[step]; ok {
-			wanted = append(wanted, plannedTrial{c.CellID, intensity, urgency, group})
+		best := slices.MaxFunc(cell.wishes(), func(a, b wish) int { return cmp.Compare(a.urgency, b.urgency) })
+		if best.urgency > 0 {
+			// A cell whose trials keep being excluded must not hold up the others.
+			urgency := math.Ldexp(best.urgency, -cell.countExcludedSinceValid())
+			wanted = append(wanted, plannedTrial{cell.CellID, cell.scale[best.step], urgency})
 		}
 	}
 	return wanted
 }
 
-// suspectTrials returns the trials in shared runs with a finding that have not been repeated yet, either in a run of
-// their own or in a run without a finding.
-func (c *cellState) suspectTrials() (suspects []*cellTrial) {
-	for _, t := range c.trials {
-		repeats := func(other *cellTrial) bool {
-			return other.step == t.step && other.Block > t.Block && (other.hadOwnRun || other.Finding == nil)
-		}
-		if t.Finding != nil && !t.hadOwnRun && !slices.ContainsFunc(c.trials, repeats) {
-			suspects = append(suspects, t)
-		}
-	}
-	return suspects
-}
-
-// wantedSteps returns the steps at which a trial would improve the cell's thresholds, each with its urgency.
-func (c *cellState) wantedSteps() map[int]float64 {
-	urgencies := map[int]float64{}
+// wishes returns the trials that would improve the cell's result. It returns at least one wish, which may be empty.
+func (c *cellState) wishes() []wish {
 	strongest, ok := c.nearestVerifiable(float64(len(c.scale) - 1))
 	if !ok {
-		return urgencies
+		return []wish{{}}
 	}
-	want := func(step int, urgency float64) { urgencies[step] = max(urgencies[step], urgency) }
-	if trials := c.countValid(float64(strongest), math.Inf(1)); trials == 0 {
-		want(strongest, firstTrialUrgency)
-	} else if trials < minTrialsAtStrongest {
-		want(strongest, confirmationUrgency)
-	}
-	locations := c.locateThresholds()
-	for _, l := range c.searchedThresholds(locations) {
-		steps, urgency, _ := c.nextStepsFor(l)
-		if len(steps) > 0 {
-			want(steps[0], urgency)
-		}
-		if len(steps) > 1 && l.width() > openWidth { // It fills a short run better than a finished threshold does.
-			want(steps[1], openWidth)
-		}
+	if c.countValid(strongest, len(c.scale)) == 0 {
+		return []wish{{strongest, firstTrialUrgency}}
 	}
 
-	want(strongest, c.urgencyOfPoint(strongest, repeatUrgency))
-	isHarmful := locations.tolerated.state == Found || locations.tolerated.state == BelowTested
-	for _, point := range curvePoints {
-		urgency := point.ifHarmless
-		if isHarmful {
-			urgency = point.ifHarmful
-		}
-		if c.fault.Rank == Secondary {
-			urgency = min(urgency, point.ifSecondary)
-		}
-		step, _ := c.nearestVerifiable(point.position * float64(len(c.scale)-1))
-		want(step, c.urgencyOfPoint(step, urgency))
+	l := c.locateThresholds()
+	if repeat := c.wishToSettle(l.tolerated); l.tolerated.state != NotReached && repeat.urgency > 0 {
+		return []wish{{repeat.step, predictionUrgency}} // The harm may be chance, so do not yet search around it.
 	}
 
-	maps.DeleteFunc(urgencies, func(_ int, urgency float64) bool { return urgency == 0 })
-	return urgencies
-}
-
-// urgencyOfPoint returns how much a point of the curve needs another trial, given the urgency of its first one.
-func (c *cellState) urgencyOfPoint(step int, first float64) float64 {
-	switch trials := c.countValid(float64(step), float64(step)); {
-	case trials == 0:
-		return first
-	case trials < sweep.MinTrialsForInterval:
-		return repeatUrgency
+	wishes := []wish{
+		c.wishForCalmTrial(l.tolerated),
+		c.wishForShape(l.tolerated),
+		c.wishToRepeat(c.testedSteps(), pointRepeatUrgency),
 	}
-	return 0
-}
+	for _, threshold := range []location{l.tolerated, l.collapse, l.rescue} {
+		wishes = append(wishes, c.wishToSettle(threshold))
+	}
 
-// searchedThresholds returns those of the cell's thresholds that deserve trials. If the harm follows from the hold, it
-// matters only whether there is any.
-func (c *cellState) searchedThresholds(l cellLocations) []location {
 	if c.leavesOutHarm(l) {
-		return []location{l.rescue}
+		return append(wishes, c.wishToNarrowOnlyThreshold(l.rescue))
 	}
-	return []location{l.tolerated, l.collapse, l.rescue}
+	return append(wishes,
+		c.wishToNarrowTolerated(l.tolerated), c.wishToNarrow(l.collapse, middle), c.wishToNarrow(l.rescue, middle))
 }
 
 // leavesOutHarm reports whether the cell's tolerated intensity and collapse are [LeftOut].
 func (c *cellState) leavesOutHarm(l cellLocations) bool {
-	return c.fault.follows == FollowsHold && l.tolerated.state != NotReached && !l.tolerated.isDoubtful
+	return c.fault.follows == FollowsHold && l.tolerated.state != NotReached && l.tolerated.doubts == nil
 }
 
-// A stopReason says why the search for a threshold has ended.
-type stopReason string
-
-const (
-	stoppedPrecise    stopReason = "precise"
-	stoppedNoisy      stopReason = OpenByNoise
-	stoppedUnverified stopReason = OpenByVerification
-)
-
-// nextStepsFor returns the steps at which to test a threshold next, the best first, or why the search for it has ended.
-func (c *cellState) nextStepsFor(l location) (steps []int, urgency float64, stop stopReason) {
-	urgency, stop = c.urgencyOf(l)
-	if stop != "" {
-		return nil, 0, stop
-	}
-
-	stop = stoppedUnverified
-	for _, position := range l.testPositions() {
-		step, ok := c.nearestVerifiable(position)
-		if !ok || !l.learnsFrom(step) || slices.Contains(steps, step) {
-			continue
+// wishToSettle returns a trial that could change the state of a threshold.
+func (c *cellState) wishToSettle(l location) wish {
+	for _, doubt := range l.doubts {
+		if step, ok := c.nearestVerifiable(float64(doubt)); ok && c.countValid(step, step) < maxTrialsAtOneStep {
+			return wish{step, doubtUrgency}
 		}
-		if c.countValid(float64(step), float64(step)) >= maxTrialsAtOneStep {
-			stop = stoppedNoisy
-			continue
+	}
+	return wish{}
+}
+
+// wishForCalmTrial repeats the only trial next to the tolerated intensity, if a busy host may have moved its latency
+// across the limit or towards it.
+func (c *cellState) wishForCalmTrial(l location) wish {
+	const maxRatioToLimit = 2
+	for _, step := range []int{l.at, l.before} {
+		ratios := c.latencyRatios(step)
+		isNearLimit := len(ratios) == 1 && max(ratios[0], 1/ratios[0]) < maxRatioToLimit
+		if isNearLimit && c.countValid(step, step) == 1 && c.trialsAt(step)[0].IsDisturbed && c.isVerifiable(step) {
+			return wish{step, calmTrialUrgency}
 		}
-		steps = append(steps, step)
 	}
-	if steps == nil {
-		return nil, 0, stop
-	}
-	return steps, urgency, ""
+	return wish{}
 }
 
-// urgencyOf returns how much a threshold needs another trial, or why it gets none.
-func (c *cellState) urgencyOf(l location) (float64, stopReason) {
-	switch trials := c.countValid(l.low, min(l.high, float64(l.vanishesAt-1))); {
-	case l.isDoubtful:
-		return doubtUrgency, ""
-	case l.state == BelowTested && l.at > 0:
-		return max(l.width(), confirmationUrgency), ""
-	case l.state != Found || l.width() <= targetWidth:
-		return 0, stoppedPrecise
-	case trials < maxTrialsInInterval:
-		return l.width(), ""
-	case trials < 2*maxTrialsInInterval && l.width() > openWidth:
-		return openWidth, ""
-	}
-	return 0, stoppedNoisy
-}
+// wishToNarrowTolerated aims at the intensity at which the latency should meet the limit.
+func (c *cellState) wishToNarrowTolerated(l location) wish {
+	hasOnePoint := len(c.testedSteps()) == 1
+	predicted, isPredicted := c.predictTolerated(l)
+	w := c.wishToNarrow(l, func(from, to int) float64 {
+		if isPredicted {
+			// Overshoot a little, so that the trial lands on the other side of the limit.
+			return predicted + math.Copysign(0.5, middle(from, to)-predicted)
+		}
+		if hasOnePoint {
+			return c.scale.positionOf(c.fault.expectedKnee(c.validTrials()[0].Limit, c.limitMetric))
+		}
+		return middle(from, to)
+	})
 
-// testPositions returns where trials would tell most about a threshold, the best first.
-//
-// A wide interval is bisected. A narrower one is tested beside its estimate, first on its longer side. At the estimate
-// itself both outcomes are expected, so neither would rule out a shallow curve with a distant midpoint.
-func (l location) testPositions() []float64 {
-	const maxBracketedWidth, maxOffset = 12, 1.5
-	if l.isDoubtful {
-		return []float64{l.nextTest}
-	}
-	if l.state == BelowTested {
-		return []float64{min(l.nextTest, l.at-1)}
-	}
-
-	last := float64(l.vanishesAt - 1)
-	center := min(l.nextTest, last)
-	if l.width() > maxBracketedWidth {
-		return []float64{center}
-	}
-
-	offset := min(l.width()/3, maxOffset)
-	below, above := center-offset, min(center+offset, last)
-	if center-l.low > l.high-center {
-		return []float64{below, above, center}
-	}
-	return []float64{above, below, center}
-}
-
-// learnsFrom reports whether a trial at a step can improve the threshold.
-func (l location) learnsFrom(step int) bool {
+	isUntested := w.urgency > 0 && c.countValid(w.step, w.step) == 0
+	basis := c.estimateTolerated(c.bracketOf(l), l).Basis
+	lacksEstimate := basis != BasisInterpolation && basis != BasisFit
 	switch {
-	case l.isDoubtful:
-		return true
-	case l.state == BelowTested:
-		return float64(step) < l.at
+	case isUntested && hasOnePoint:
+		w.urgency = firstPointsUrgency
+	case isUntested && isPredicted && lacksEstimate:
+		w.urgency = max(w.urgency, predictionUrgency)
 	}
-	return float64(step) > l.low-1 && float64(step) < l.high+1
+	return w
 }
 
-// nearestVerifiable returns the step nearest to position around which the probes can verify the fault. ok is false if
-// the cell cannot be measured.
-func (c *cellState) nearestVerifiable(position float64) (nearest int, ok bool) {
-	const neighbourhood, maxExcessNearby = 2, 1
-	if c.unsupported != "" || c.excessUnverified(0, len(c.scale)) >= maxExcessUnverified {
-		return 0, false
+// wishToNarrowOnlyThreshold narrows the rescue of a cell that has no other threshold, whose trials would help.
+func (c *cellState) wishToNarrowOnlyThreshold(rescue location) wish {
+	aim := middle
+	if len(c.testedSteps()) == 1 {
+		aim = func(int, int) float64 { return c.scale.positionOf(c.fault.knee) }
 	}
-	for step := range c.scale {
+	w := c.wishToNarrow(rescue, aim)
+	w.urgency *= 2
+	return w
+}
+
+func middle(from, to int) float64 { return float64(from+to) / 2 }
+
+// wishToNarrow returns a trial in the widest untested gap of a threshold's bracket, at the position that aim chooses.
+// If there is no gap, it returns a repeat.
+func (c *cellState) wishToNarrow(l location, aim func(from, to int) float64) wish {
+	isBracketed := l.state == Found || l.state == BelowTested
+	if !isBracketed || c.countValid(l.low, l.high) >= maxTrialsInBracket {
+		return wish{}
+	}
+
+	tested := slices.DeleteFunc(c.testedSteps(), func(step int) bool { return step < l.low || step > l.high })
+	from, to := widestGap(tested)
+	if l.state == BelowTested && l.at > 0 {
+		from, to = -1, l.at
+	}
+	if step, ok := c.verifiableBetween(from, to, aim(from, to)); ok {
+		return wish{step, float64(to - from)}
+	}
+	return c.wishToRepeat(tested, thresholdRepeatUrgency)
+}
+
+// wishToRepeat returns a trial at the step that has the fewest, until each has enough for a confidence interval.
+func (c *cellState) wishToRepeat(steps []int, urgency float64) (w wish) {
+	for _, step := range steps {
+		trials := c.countValid(step, step)
+		isVerifiable := c.isVerifiable(step)
+		if own := urgency / float64(trials); isVerifiable && trials < sweep.MinTrialsForInterval && own > w.urgency {
+			w = wish{step, own}
+		}
+	}
+	return w
+}
+
+// wishForShape returns a trial that shows the curve of a harmful cell before its knee, or between two distant points.
+func (c *cellState) wishForShape(tolerated location) wish {
+	const maxGap = 7 // a factor of five
+	if tolerated.state == NotReached {
+		return wish{}
+	}
+
+	steps := c.testedSteps()
+	if start := max(tolerated.at-2*maxGap, -1); start < steps[0] {
+		steps = slices.Insert(steps, 0, start)
+	}
+	steps = slices.DeleteFunc(steps, func(step int) bool { return step < tolerated.at-2*maxGap })
+	from, to := widestGap(steps)
+	if step, ok := c.verifiableBetween(from, to, middle(from, to)); ok && to-from > maxGap {
+		return wish{step, shapeUrgency}
+	}
+	return wish{}
+}
+
+// widestGap returns the two neighbours among ascending steps that are furthest apart.
+func widestGap(steps []int) (from, to int) {
+	for i := 1; i < len(steps); i++ {
+		if steps[i]-steps[i-1] > to-from {
+			from, to = steps[i-1], steps[i]
+		}
+	}
+	return from, to
+}
+
+// whyOpen returns why a threshold's bracket is wide or its state in doubt, or "" if neither is the case.
+func (c *cellState) whyOpen(l location) string {
+	hasUntestedMilder := l.state == BelowTested && l.at > 0
+	if l.doubts == nil && l.width() <= openWidth && !hasUntestedMilder {
+		return ""
+	}
+
+	mostUrgent := max(c.wishToSettle(l).urgency, c.wishToNarrow(l, middle).urgency)
+	switch {
+	case mostUrgent > 0:
+		return OpenByTimeLimit
+	case c.countUnverified(l.low, l.high) > 0:
+		return OpenByVerification
+	}
+	return OpenByNoise
+}
+
+// nearestVerifiable returns the step nearest to position at which the probes can verify the fault. ok is false if the
+// cell cannot be measured.
+func (c *cellState) nearestVerifiable(position float64) (nearest int, ok bool) {
+	return c.verifiableBetween(-1, len(c.scale), position)
+}
+
+// verifiableBetween is like [cellState.nearestVerifiable] for the steps between from and to, without these two.
+func (c *cellState) verifiableBetween(from, to int, position float64) (nearest int, ok bool) {
+	for step := from + 1; step < to; step++ {
 		isNearer := !ok || math.Abs(float64(step)-position) < math.Abs(float64(nearest)-position)
-		if isNearer && c.excessUnverified(step-neighbourhood, step+neighbourhood) <= maxExcessNearby {
+		if isNearer && c.isVerifiable(step) {
 			nearest = step
 			ok = true
 		}
@@ -287,13 +267,10 @@ func (c *cellState) nearestVerifiable(position float64) (nearest int, ok bool) {
 	return nearest, ok
 }
 
-// excessUnverified returns by how many the unverified trials outnumber the valid ones, from step low to step high.
-func (c *cellState) excessUnverified(low, high int) int {
-	unverified := 0
-	for _, t := range c.trials {
-		if t.FaultUnverified && t.step >= low && t.step <= high {
-			unverified++
-		}
-	}
-	return unverified - c.countValid(float64(low), float64(high))
+// isVerifiable reports whether the probes can verify the fault around a step, as far as the trials have shown.
+func (c *cellState) isVerifiable(step int) bool {
+	const neighbourhood, maxExcessNearby = 2, 1
+	excess := func(low, high int) int { return c.countUnverified(low, high) - c.countValid(low, high) }
+	return c.unsupported == "" && excess(0, len(c.scale)) < maxExcessUnverified &&
+		excess(step-neighbourhood, step+neighbourhood) <= maxExcessNearby
 }

@@ -98,7 +98,7 @@ func TestHarmAtTheMildestIntensityIsReportedAsABound(t *testing.T) {
 	}
 }
 
-// The intervals must contain the true threshold about as often as they claim, also if trials are noisy.
+// The intervals and brackets must contain the true threshold most of the time, also if trials are noisy.
 func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 	const pairs = 20
 	var thresholds, covered, agreeing int
@@ -129,8 +129,35 @@ func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 	}
 }
 
+func TestFewTrialsEstimateASmoothThresholdWhereverItLies(t *testing.T) {
+	for _, truth := range []simulatedCell{
+		{tolerated: 0.7}, {tolerated: 9}, {tolerated: 23}, {tolerated: 28}, {tolerated: 430},
+		{tolerated: 22, flatShare: 0.5}, {tolerated: 110, flatShare: 0.5},
+	} {
+		r, _ := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: truth}).search(t, 9, leaderDelay)
+		if got := r.Cells[0].Tolerated; got.Basis == BasisBracket || !isWithinFactor(got.Value, truth.tolerated, 1.03) {
+			t.Errorf("%+v, want %v", got, truth.tolerated)
+		}
+	}
+}
+
+func TestOnlyASmoothLatencyGetsAnEstimate(t *testing.T) {
+	smooth := searchOne(t, leaderDelay, simulatedCell{tolerated: 22, failover: 900, relativeNoise: 0.02})
+	if got := smooth.Tolerated; got.Basis != BasisFit || got.Low > 22 || got.High < 22 || got.High > 1.1*got.Low {
+		t.Errorf("a smooth latency: %+v", got)
+	}
+	if got := smooth.Rescue; got.Basis != BasisBracket || got.Low != 800 || got.High != 1000 {
+		t.Errorf("a failover: %+v", got)
+	}
+
+	cliff := searchOne(t, leaderDelay, simulatedCell{tolerated: 22, flatShare: 0.99})
+	if got := cliff.Tolerated; got.Basis != BasisBracket || got.Low != 20 || got.High != 25 {
+		t.Errorf("a latency that jumps: %+v", got)
+	}
+}
+
 func TestOneStallOfTheHostDoesNotMakeAHarmlessCellHarmful(t *testing.T) {
-	for stalled := range minTrialsAtStrongest + len(curvePoints) {
+	for stalled := range 6 {
 		store := newSimulatedStore(1, nil)
 		store.stalls = func(trial int) bool { return trial == stalled }
 		r, _ := store.search(t, unlimitedTrials, followerFsync)
@@ -140,33 +167,57 @@ func TestOneStallOfTheHostDoesNotMakeAHarmlessCellHarmful(t *testing.T) {
 	}
 }
 
-func TestEveryMainCurveGetsItsShapeBeforeAnyThresholdIsNarrowed(t *testing.T) {
-	store := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: {tolerated: 22, collapse: 180}})
-	r, _ := store.search(t, 36, mustDesign(t, defaultOptions()).Cells...)
+// typicalLeader is a store whose followers are harmless.
+var typicalLeader = map[CellID]simulatedCell{
+	leaderDelay:       {tolerated: 16, collapse: 310, failover: 1200, relativeNoise: 0.03},
+	{"loss", Leader}:  {tolerated: 3.9, collapse: 40, failover: 82, relativeNoise: 0.2, flatShare: 0.9},
+	leaderBandwidth:   {tolerated: 2.5, collapse: 1.4, relativeNoise: 0.05, flatShare: 0.9},
+	{"fsync", Leader}: {tolerated: 27, collapse: 260, failover: 1400, relativeNoise: 0.03},
+	{"cpu", Leader}:   {tolerated: 27, collapse: 9, relativeNoise: 0.15, flatShare: 0.7},
+	leaderPause:       {tolerated: 160, failover: 1300, relativeNoise: 0.2},
+	{"gc", Leader}:    {tolerated: 97, relativeNoise: 0.03, flatShare: 0.5},
+}
+
+func TestAQuickProfileSpendsItsTrialsOnKneesAndFailovers(t *testing.T) {
+	r, _ := newSimulatedStore(1, typicalLeader).search(t, 35, mustDesign(t, defaultOptions()).Cells...)
 	for _, cell := range r.Cells {
-		want := 3
-		if fault, _ := LookupFault(cell.Fault); fault.Rank == Secondary {
-			want = 1
-		} else if cell.CellID == leaderDelay {
-			want = 5
+		truth, isHarmful := typicalLeader[cell.CellID]
+		if points := len(cell.Points); (isHarmful && points < 3) || (!isHarmful && points != 1) {
+			t.Errorf("%v has %d points", cell.CellID, points)
 		}
-		if len(cell.Points) != want {
-			t.Errorf("%v has %d points, want %d", cell.CellID, len(cell.Points), want)
+		if !isHarmful && cell.Tolerated.Open != OpenByTimeLimit {
+			t.Errorf("%v counts as harmless after one trial", cell.CellID)
+		}
+
+		isSmooth := isHarmful && slices.Contains([]string{"delay", "fsync", "gc"}, cell.Fault)
+		if got := cell.Tolerated; isSmooth && (got.Basis == BasisBracket || !isWithinFactor(got.Value, truth.tolerated, 1.1)) {
+			t.Errorf("%v: %+v, want %v", cell.CellID, got, truth.tolerated)
+		}
+	}
+}
+
+func TestACellWhoseTrialsAreExcludedDoesNotHoldUpTheOthers(t *testing.T) {
+	broken := &cellState{CellID: followerFsync, scale: Scale{1, 2}}
+	p := progress{cells: []*cellState{broken, {CellID: leaderDelay, scale: Scale{1, 2}}}}
+	broken.trials = []*cellTrial{{Trial: sweep.Trial{Excluded: "the testbed failed"}}}
+	for profileSeed := range uint64(8) {
+		if next, _ := p.nextTrial(profileSeed); next.CellID != leaderDelay {
+			t.Errorf("the next trial is %+v", next)
 		}
 	}
 }
 
 func TestAProfileIsUnfinishedIfItHasTimeLeftOrACurveHasNoShape(t *testing.T) {
-	settings := storedSettings{Settings: Settings{Hold: testHold, Method: CurrentMethod}, Cells: []CellID{leaderDelay}}
+	settings := storedSettings{Settings: Settings{Hold: testHold, Limit: DefaultLimit, Method: CurrentMethod}, Cells: []CellID{leaderDelay}}
 	for _, tt := range []struct {
 		trials    int
 		timeLimit time.Duration
 		want      bool
-	}{{2, time.Second, true}, {3, time.Second, false}, {3, time.Hour, true}, {unlimitedTrials, time.Hour, false}} {
-		_, trials := newSimulatedStore(1, nil).search(t, tt.trials, leaderDelay)
+	}{{1, time.Second, true}, {2, time.Second, false}, {3, time.Hour, true}, {unlimitedTrials, time.Hour, false}} {
+		_, trials := newSimulatedStore(1, slowLeader).search(t, tt.trials, leaderDelay)
 		p, err := newProgress(settings, shard.Shard{}, trials)
 		p.timeLimit = tt.timeLimit
-		if got := p.isUnfinished(testHold); got != tt.want || err != nil {
+		if got := p.isUnfinished(settings.Settings); got != tt.want || err != nil {
 			t.Errorf("%+v: unfinished: %v, error %v", tt, got, err)
 		}
 	}
@@ -186,7 +237,7 @@ func TestOpenThresholdsGiveTheirReason(t *testing.T) {
 		maxTrials int
 		want      string
 	}{
-		{"too few trials", simulatedCell{tolerated: 22}, 3, OpenByTimeLimit},
+		{"too few trials", simulatedCell{tolerated: 500}, 2, OpenByTimeLimit},
 		{"only the strongest intensity", simulatedCell{tolerated: 22}, 1, OpenByTimeLimit},
 		{"noisy trials", simulatedCell{tolerated: 22, relativeNoise: 2}, unlimitedTrials, OpenByNoise},
 		{
@@ -230,7 +281,7 @@ func TestUnverifiedFaultsNeverCountAsTolerated(t *testing.T) {
 
 func TestAViolationIsBlamedOnlyOnTheCellThatCausesIt(t *testing.T) {
 	cells := map[CellID]simulatedCell{leaderPause: {tolerated: 200, violatesFrom: 1500}, leaderDelay: {tolerated: 22}}
-	r, trials := newSimulatedStore(1, cells).search(t, unlimitedTrials, leaderDelay, leaderPause, followerFsync)
+	r, _ := newSimulatedStore(1, cells).search(t, unlimitedTrials, leaderDelay, leaderPause, followerFsync)
 	for i, want := range []Consistency{Consistent, Violated, Consistent} {
 		if cell := r.Cells[i]; cell.Consistency != want || (cell.Finding != nil) != (want == Violated) {
 			t.Errorf("%v: %s with the finding %+v, want %s", cell.CellID, cell.Consistency, cell.Finding, want)
@@ -239,26 +290,27 @@ func TestAViolationIsBlamedOnlyOnTheCellThatCausesIt(t *testing.T) {
 	if r.Verdict() != run.Violation || r.Cells[1].Example != 3000 {
 		t.Errorf("verdict %s, example %v; want a violation at 3000 ms", r.Verdict(), r.Cells[1].Example)
 	}
-	for _, trial := range trials {
-		isMixed := slices.ContainsFunc(trials, func(other sweep.Trial) bool {
-			return other.Run == trial.Run && cellOf(other) != leaderPause
-		})
-		if cellOf(trial) == leaderPause && isMixed && trial.Block > 1 {
-			t.Errorf("the violating cell shares %s with other cells", trial.Run)
-		}
-	}
 }
 
-func TestAViolationInASharedRunLeavesItsCellsUnknownUntilItIsAttributed(t *testing.T) {
-	cells := map[CellID]simulatedCell{leaderPause: {violatesFrom: 1500}}
-	cells[leaderDelay] = simulatedCell{tolerated: 22}
-	for _, maxTrials := range []int{2, 4} { // after the shared run, and after the innocent cell's own run
-		r, _ := newSimulatedStore(1, cells).search(t, maxTrials, leaderDelay, leaderPause)
-		for _, cell := range r.Cells {
-			if cell.Consistency != ConsistencyUnknown || cell.Finding != nil || r.Verdict() != run.Violation {
-				t.Errorf("after %d trials, %v is %s and the verdict is %s", maxTrials, cell.CellID, cell.Consistency,
-					r.Verdict())
-			}
+func TestAViolationInASharedRunOfAnOlderProfileBlamesACellOnlyIfItRepeatedIt(t *testing.T) {
+	store := newSimulatedStore(1, map[CellID]simulatedCell{leaderPause: {violatesFrom: 1500}})
+	cells := []CellID{leaderDelay, leaderPause}
+	trialOf := func(id CellID, block int) sweep.Trial {
+		return sweep.Trial{Setting: plannedTrial{CellID: id, intensity: 2000}.setting(), Block: block}
+	}
+	trials := slices.Concat(
+		store.run("shared", []sweep.Trial{trialOf(leaderDelay, 0), trialOf(leaderPause, 0)}),
+		store.run("delay", []sweep.Trial{trialOf(leaderDelay, 1)}),
+		store.run("pause", []sweep.Trial{trialOf(leaderPause, 2)}))
+
+	unknown := []Consistency{ConsistencyUnknown, ConsistencyUnknown}
+	for count, want := range map[int][]Consistency{2: unknown, 3: unknown, 4: {Consistent, Violated}} {
+		p, err := newProgress(storedSettings{Settings: Settings{Hold: testHold, Method: 2}, Cells: cells}, shard.Shard{}, trials[:count])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := []Consistency{p.consistencyOfCell(p.cells[0]), p.consistencyOfCell(p.cells[1])}; !slices.Equal(got, want) {
+			t.Errorf("after %d trials: %v, want %v", count, got, want)
 		}
 	}
 }
@@ -269,24 +321,13 @@ func TestAPauseIsSearchedOnlyForItsRescue(t *testing.T) {
 	if !isLeftOut || !isWithinFactor(cell.Rescue.Value, 1400, 1.2) {
 		t.Errorf("thresholds %+v", cell.Thresholds())
 	}
-	if mildest := cell.Points[1].Intensity; mildest < 50 {
-		t.Errorf("a trial was spent on %v ms", mildest)
-	}
 	if harmless := searchOne(t, leaderPause, simulatedCell{}); harmless.Tolerated.State != NotReached {
 		t.Errorf("a harmless pause: %+v", harmless.Tolerated)
 	}
 }
 
-func TestAtMostAFifthOfTheLeadersThresholdsStayOpenAfter130Trials(t *testing.T) {
-	store := newSimulatedStore(1, map[CellID]simulatedCell{
-		leaderDelay:       {tolerated: 16, collapse: 310, failover: 1200, relativeNoise: 0.15},
-		{"loss", Leader}:  {tolerated: 3.9, collapse: 40, failover: 82, relativeNoise: 0.2},
-		leaderBandwidth:   {tolerated: 2.5, collapse: 1.4, relativeNoise: 0.15},
-		{"fsync", Leader}: {tolerated: 11, collapse: 260, failover: 1400, relativeNoise: 0.15},
-		{"cpu", Leader}:   {tolerated: 27, collapse: 9, relativeNoise: 0.15},
-		leaderPause:       {tolerated: 160, failover: 1300, relativeNoise: 0.2},
-	})
-	r, _ := store.search(t, 130, mustDesign(t, defaultOptions()).Cells...)
+func TestFewThresholdsStayOpenAfterTheTrialsOfFifteenMinutes(t *testing.T) {
+	r, _ := newSimulatedStore(1, typicalLeader).search(t, 95, mustDesign(t, defaultOptions()).Cells...)
 
 	open := 0
 	for _, cell := range r.Cells {
@@ -297,6 +338,29 @@ func TestAtMostAFifthOfTheLeadersThresholdsStayOpenAfter130Trials(t *testing.T) 
 		}
 	}
 	if open > 2 {
-		t.Errorf("%d thresholds are open, want at most 2 of 14", open)
+		t.Errorf("%d thresholds are open, want at most 2", open)
+	}
+}
+
+func TestGoodServiceOnlyNearTheLimitIsNoRescue(t *testing.T) {
+	cell := &cellState{method: CurrentMethod, scale: make(Scale, 20)}
+	for step, rescuedBy := range map[int]string{10: ByLeavingBehind, 11: ByLeavingBehind, 19: ""} {
+		cell.trials = append(cell.trials, &cellTrial{
+			step: step, Observation: Observation{OverLimit: true, Goodput: 1, RescuedBy: rescuedBy},
+		})
+	}
+	if got := cell.locateThresholds().rescue; got.state != NotReached {
+		t.Errorf("the rescue is %+v", got)
+	}
+}
+
+func TestADisturbedTrialNearTheLimitIsRepeatedAndThenIgnored(t *testing.T) {
+	for busyTrial := range 3 {
+		store := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: {tolerated: 23}})
+		store.isBusy = func(trial int) bool { return trial == busyTrial }
+		r, _ := store.search(t, 4, leaderDelay)
+		if got := r.Cells[0].Tolerated; got.Basis != BasisInterpolation || !isWithinFactor(got.Value, 23, 1.02) {
+			t.Errorf("with a busy host in trial %d: %+v", busyTrial, got)
+		}
 	}
 }

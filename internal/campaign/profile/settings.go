@@ -72,8 +72,15 @@ type Settings struct {
 }
 
 // CurrentMethod is the [Settings.Method] of new profiles. Method 0 took the throughput of 16 clients as the capacity,
-// and had a small pool of clients. Method 1 recorded no downtime, and excluded some trials by their outcome.
-const CurrentMethod = 2
+// and had a small pool of clients. Method 1 recorded no downtime, and excluded some trials by their outcome. Up to
+// method 2, trials shared a cluster.
+const CurrentMethod = 3
+
+// methodWithValues is the first method whose trials store the values of the figure.
+const methodWithValues = 2
+
+// HasFreshClusters reports whether each trial had a cluster of its own.
+func (s Settings) HasFreshClusters() bool { return s.Method > methodWithValues }
 
 // rateFor returns the load that the trials offer to a store with the given capacity.
 func (s Settings) rateFor(capacity float64) float64 {

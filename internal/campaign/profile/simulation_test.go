@@ -21,7 +21,8 @@ type simulatedCell struct {
 	tolerated, collapse, failover float64
 	// droppedFrom is the intensity from which the store drops the node at once, so that the clients notice nothing.
 	droppedFrom   float64
-	isAvoided     bool // whether it is the clients that drop the node
+	flatShare     float64 // the latency rises only from this share of the tolerated intensity on
+	isAvoided     bool    // whether it is the clients that drop the node
 	violatesFrom  float64
 	disturbedUpTo float64 // a busy host may have moved the milder trials
 	unverifiedAt  func(intensity float64) bool
@@ -35,6 +36,8 @@ type simulatedStore struct {
 	random *rand.Rand
 	// stalls reports whether the host makes the clients miss the limit in a trial, counted from 0. It may be nil.
 	stalls func(trial int) bool
+	// isBusy is like stalls for a busy host that the trial notices.
+	isBusy func(trial int) bool
 	trials int
 }
 
@@ -69,15 +72,21 @@ func (s *simulatedStore) observe(trial sweep.Trial) (o Observation, violates boo
 		return effective / threshold
 	}
 	o = Observation{Limit: simulatedLimit, Metric: simulatedLimit / 10, Goodput: 1}
+	o.Baseline.Metric = o.Metric
 	if severity(cell.droppedFrom) < 1 {
-		o.Metric = simulatedLimit * min(0.1+0.9*severity(cell.tolerated), 20)
+		rise := max(severity(cell.tolerated)-cell.flatShare, 0) / (1 - cell.flatShare)
+		o.Metric = simulatedLimit * min(0.1+0.9*rise, 20)
 		o.Goodput = 1 / (1 + math.Pow(severity(cell.collapse), 4))
 	}
 	if s.stalls != nil && s.stalls(s.trials) {
 		o.Metric = 3 * simulatedLimit
 	}
-	s.trials++
 	o.IsDisturbed = intensityOf(trial) <= cell.disturbedUpTo
+	if s.isBusy != nil && s.isBusy(s.trials) {
+		o.Metric *= 1.6
+		o.IsDisturbed = true
+	}
+	s.trials++
 	o.OverLimit = o.Metric >= simulatedLimit
 	switch {
 	case severity(cell.failover) >= 1:
@@ -126,24 +135,21 @@ func (s *simulatedStore) run(name string, trials []sweep.Trial) []sweep.Trial {
 // search runs the search for the given cells until it is complete or has had maxTrials trials.
 func (s *simulatedStore) search(t *testing.T, maxTrials int, cells ...CellID) (Results, []sweep.Trial) {
 	t.Helper()
-	settings := storedSettings{Settings: Settings{Hold: testHold, Method: CurrentMethod}, Cells: cells}
+	settings := storedSettings{Settings: Settings{Hold: testHold, Limit: DefaultLimit, Method: CurrentMethod}, Cells: cells}
 	done := s.run("capacity", []sweep.Trial{{Setting: sweep.Setting{Control: true}}})
 	for {
 		p, err := newProgress(settings, shard.Shard{}, done)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var trials []sweep.Trial
-		for _, planned := range chooseRun(p.wantedTrials(), maxTrials-p.faultTrials) {
-			trials = append(trials, sweep.Trial{Setting: planned.setting(), Block: p.runs})
-		}
-		if trials == nil {
+		planned, isWanted := p.nextTrial(1)
+		if !isWanted || p.faultTrials == maxTrials {
 			r := Results{Findings: p.findings, Trials: p.faultTrials}
 			for _, cell := range p.cells {
 				r.Cells = append(r.Cells, p.summarize(cell))
 			}
 			return r, done
 		}
-		done = append(done, s.run(fmt.Sprint("run", p.runs), trials)...)
+		done = append(done, s.run(fmt.Sprint("run", p.runs), []sweep.Trial{{Setting: planned.setting(), Block: p.runs}})...)
 	}
 }

@@ -47,6 +47,8 @@ type thresholdRow struct {
 	Follows   string `parquet:"follows"`
 
 	RecoveryIncludesBacklog bool `parquet:"recovery_includes_backlog"` // of the whole cell
+
+	Basis string `parquet:"basis"`
 }
 
 // A trialRow is one trial. An excluded trial has no measurements.
@@ -129,6 +131,7 @@ func WriteThresholds(dir string, profiles ...Results) error {
 					NotMeasured: cell.NotMeasured, Capacity: cell.Capacity, Rate: cell.Rate,
 					CapacityBound: string(cell.CapacityBound), BoundedBy: string(t.BoundedBy), Follows: t.Follows,
 					RecoveryIncludesBacklog: cell.RecoveryIncludesBacklog,
+					Basis:                   t.Basis,
 				})
 			}
 		}
@@ -152,6 +155,9 @@ func (s Settings) Line(trial sweep.Trial) string {
 	case observation.LoadCheck != nil:
 		label = "load " + quantity.PerSecond(observation.LoadCheck.Rate)
 		facts = []string{fmt.Sprintf("needs %.0f %% of the CPUs", 100*observation.LoadCheck.CPUShare)}
+	case trial.Control && observation.Capacity == 0:
+		label = "load " + quantity.PerSecond(observation.Rate)
+		facts = []string{"is served"}
 	case trial.Control:
 		facts = []string{DescribeCapacity(observation.Capacity, observation.CapacityClients, observation.CapacityBound)}
 	default:

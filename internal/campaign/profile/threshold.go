@@ -1,10 +1,9 @@
 package profile
 
-import (
-	"math"
-	"slices"
+// This file brackets a threshold: it finds the tested intensities between which an effect sets in.
 
-	"brownout/internal/stats"
+import (
+	"slices"
 )
 
 // A ThresholdState says what is known about the intensity at which an effect sets in.
@@ -22,167 +21,113 @@ const (
 	LeftOut ThresholdState = "left_out"
 )
 
-// confidence is the probability that a threshold lies within its interval.
-const confidence = 0.95
-
 // A sample is the outcome of one valid trial with regard to one effect, such as a missed limit.
 type sample struct {
 	step      int
 	hasEffect bool
-	// margin says how far the trial was from the border of the effect. It is positive with the effect.
-	margin float64
 }
 
-// newSample returns a sample that is at the given distance from the border of its effect.
-func newSample(step int, hasEffect bool, distance float64) sample {
-	if hasEffect {
-		return sample{step, true, math.Abs(distance)}
-	}
-	return sample{step, false, -math.Abs(distance)}
-}
+// A stepCount counts the trials at one step by whether they had an effect.
+type stepCount struct{ step, with, without int }
 
-// logDistance returns the logarithm of the factor between a metric and its limit. If either is 0, as a count of errors
-// may be, the factor counts as maxFactor.
-func logDistance(value, limit float64) float64 {
-	const maxFactor = 100
-	if value <= 0 || limit <= 0 {
-		return math.Log(maxFactor)
+// countByStep returns the counts of the tested steps, from the mildest to the strongest.
+func countByStep(samples []sample) (counts []stepCount) {
+	byStep := func(a, b sample) int { return a.step - b.step }
+	for _, s := range slices.SortedFunc(slices.Values(samples), byStep) {
+		if len(counts) == 0 || counts[len(counts)-1].step != s.step {
+			counts = append(counts, stepCount{step: s.step})
+		}
+		if last := &counts[len(counts)-1]; s.hasEffect {
+			last.with++
+		} else {
+			last.without++
+		}
 	}
-	return math.Log(min(max(value/limit, limit/value), maxFactor))
+	return counts
 }
 
 // A location is a threshold in steps of a [Scale].
 type location struct {
 	state ThresholdState
-	// at is the estimate. It is the strongest tested step if the state is NotReached, and the mildest if it is
-	// BelowTested.
-	at        float64
-	low, high float64 // the confidence interval
-	// nextTest is where one more trial tells most about the threshold.
-	nextTest float64
-	// isDoubtful is set if one more trial at nextTest could change the state.
-	isDoubtful bool
-	// vanishesAt is the step from which the effect is known to be gone again, so that trials tell nothing. It lies
-	// beyond the scale if the effect lasts.
-	vanishesAt int
+	// at is the first tested step beyond the threshold, or the strongest tested step if the state is NotReached.
+	at int
+	// before is the tested step before at. It is 0 if the state is BelowTested, and at if it is NotReached.
+	before int
+	// low and high are the tested bracket: the nearest steps at which no trial had the effect, and every trial had it.
+	low, high int
+	// doubts lists the steps at which one more trial could change the state.
+	doubts []int
 }
 
-func (l location) width() float64 { return l.high - l.low }
+func (l location) width() int { return l.high - l.low }
 
-// locate finds the mildest intensity at which most trials have an effect, on a scale with the given number of steps.
+// locate finds the mildest intensity from which most trials have an effect.
 //
 // An effect may vanish again at stronger intensities, as a collapse does once the store fails over. Trials beyond that
 // point are ignored. If mustLast is set, only an effect that lasts up to the strongest tested intensity counts.
-func locate(samples []sample, steps int, mustLast bool) location {
-	if len(samples) == 0 {
+func locate(samples []sample, mustLast bool) location {
+	counts := countByStep(samples)
+	if len(counts) == 0 {
 		return location{state: NotMeasured}
 	}
-	counts := make([]stats.StepCount, steps)
-	mildest, strongest := steps, 0
-	for _, s := range samples {
-		if s.hasEffect {
-			counts[s.step].With++
-		} else {
-			counts[s.step].Without++
-		}
-		mildest = min(mildest, s.step)
-		strongest = max(strongest, s.step)
-	}
-	end, surplus := findEffectRange(counts[:strongest+1], mustLast)
+
+	first, last, surplus := findEffectRange(counts, mustLast)
 	if surplus <= 0 {
-		at := float64(strongest)
-		isTied := end >= 0 // As many trials of some steps had the effect as had not.
-		return location{state: NotReached, at: at, low: at, high: at, nextTest: float64(end), isDoubtful: isTied}
+		strongest := counts[len(counts)-1].step
+		l := location{state: NotReached, at: strongest, before: strongest, low: strongest, high: strongest}
+		if isTied := last >= 0; isTied {
+			l.doubts = []int{counts[last].step}
+		}
+		return l
 	}
-	vanishesAt := findVanishingStep(counts, end)
-	clear(counts[end+1:])
-	l := fitLocation(counts, slices.DeleteFunc(slices.Clone(samples), func(s sample) bool { return s.step > end }))
-	l.vanishesAt = vanishesAt
-	if l.at < float64(mildest) {
-		l.state = BelowTested
-		l.at = float64(mildest)
-		l.high = l.at
-	}
+
+	l := bracket(counts[:last+1], first)
 	// A single trial with the effect, among stronger ones without it, is more likely a stall of the host.
-	if end < strongest && surplus == 1 && counts[end] == (stats.StepCount{With: 1}) {
-		l.nextTest = float64(end)
-		l.isDoubtful = true
+	if end := counts[last]; last < len(counts)-1 && surplus == 1 && end.with == 1 && end.without == 0 {
+		l.doubts = []int{end.step}
 	}
 	return l
 }
 
-// findEffectRange finds the consecutive steps in which the trials with the effect outnumber the others by most. It
-// returns the last of those steps, and by how many trials. end is -1 if the effect is outnumbered everywhere.
-func findEffectRange(counts []stats.StepCount, mustLast bool) (end, surplus int) {
-	end = -1
-	running := 0 // the surplus of the best range that ends at the current step
-	for step, count := range counts {
-		running = max(running, 0) + count.With - count.Without
-		isCandidate := count.With > 0
+// findEffectRange finds the consecutive counts in which the trials with the effect outnumber the others by most. It
+// returns their first and last index, and by how many trials. last is -1 if the effect is outnumbered everywhere.
+func findEffectRange(counts []stepCount, mustLast bool) (first, last, surplus int) {
+	last = -1
+	start, running := 0, 0 // the best range that ends at the current count, and its surplus
+	for i, count := range counts {
+		if running <= 0 {
+			start, running = i, 0
+		}
+		running += count.with - count.without
+
+		isCandidate := count.with > 0
 		if mustLast {
-			isCandidate = step == len(counts)-1 && (count.With > 0 || running > 0)
+			isCandidate = i == len(counts)-1 && (count.with > 0 || running > 0)
 		}
 		if isCandidate && running >= surplus {
-			end = step
-			surplus = running
+			first, last, surplus = start, i, running
 		}
 	}
-	return end, surplus
+	return first, last, surplus
 }
 
-// findVanishingStep returns the step of the second trial beyond end that lacks the effect, or len(counts) if there is
-// none. A single such trial may be noise.
-func findVanishingStep(counts []stats.StepCount, end int) int {
-	without := 0
-	for step := end + 1; step < len(counts); step++ {
-		without += counts[step].Without
-		if without >= 2 {
-			return step
-		}
+// bracket returns the location of an effect that most trials have from the count with the index first on.
+func bracket(counts []stepCount, first int) location {
+	high := first
+	for high < len(counts)-1 && counts[high].without > 0 {
+		high++
 	}
-	return len(counts)
-}
+	l := location{state: BelowTested, at: counts[first].step, high: counts[high].step}
+	if first == 0 {
+		return l
+	}
 
-// fitLocation estimates the threshold of an effect that lasts from some step on.
-func fitLocation(counts []stats.StepCount, samples []sample) location {
-	onset := stats.FitOnset(counts)
-	onScale := func(position float64) float64 { return min(max(position, 0), float64(len(counts)-1)) }
-	l := location{
-		state: Found,
-		at:    onset.Quantile(0.5),
-		low:   onScale(onset.Quantile((1 - confidence) / 2)),
-		high:  onScale(onset.Quantile((1 + confidence) / 2)),
+	low := first - 1
+	for low > 0 && counts[low].with > 0 {
+		low--
 	}
-	if at, ok := interpolate(samples); ok {
-		l.at = min(max(at, l.low), l.high)
-	}
-	l.at = min(l.at, l.high)
-	// Interpolation finds a smooth crossing in few trials. Cutting off the tails keeps the search fast at a cliff.
-	l.nextTest = onScale(min(max(l.at, onset.Quantile(0.15)), onset.Quantile(0.85)))
+	l.state = Found
+	l.before = counts[first-1].step
+	l.low = counts[low].step
 	return l
-}
-
-// interpolate returns where the margins of the two steps around a threshold cross zero. The outcomes alone would say
-// only that the threshold lies between them. ok is false unless all trials with the effect are at stronger steps than
-// all trials without it.
-func interpolate(samples []sample) (at float64, ok bool) {
-	var with, without []int
-	margins := map[int][]float64{}
-	for _, s := range samples {
-		if s.hasEffect {
-			with = append(with, s.step)
-		} else {
-			without = append(without, s.step)
-		}
-		margins[s.step] = append(margins[s.step], s.margin)
-	}
-	if len(with) == 0 || len(without) == 0 || slices.Max(without) >= slices.Min(with) {
-		return 0, false
-	}
-	below, above := slices.Max(without), slices.Min(with)
-	marginBelow, marginAbove := stats.Median(margins[below]), stats.Median(margins[above])
-	if marginAbove == marginBelow {
-		return 0, false
-	}
-	return float64(below) + float64(above-below)*marginBelow/(marginBelow-marginAbove), true
 }

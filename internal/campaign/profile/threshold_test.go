@@ -1,39 +1,41 @@
 package profile
 
 import (
-	"math"
+	"fmt"
+	"strings"
 	"testing"
 )
 
-func TestThresholdIsInterpolatedOnlyBetweenSeparateOutcomes(t *testing.T) {
-	below, above := newSample(10, false, 1), newSample(12, true, 3)
-	if got := locate([]sample{below, above}, 30, false); got.state != Found || math.Abs(got.at-10.5) > 1e-9 {
-		t.Errorf("%+v, want the step 10.5, at which the margin crosses zero", got)
+// parseSamples reads the outcomes of each step, such as "- +- +": "+" has the effect, and "." is an untested step.
+func parseSamples(text string) (samples []sample) {
+	for step, outcomes := range strings.Fields(text) {
+		for _, outcome := range strings.Trim(outcomes, ".") {
+			samples = append(samples, sample{step, outcome == '+'})
+		}
 	}
-	if at, ok := interpolate([]sample{below, above, newSample(12, false, 1)}); ok {
-		t.Errorf("interpolated %v between mixed outcomes", at)
-	}
+	return samples
 }
 
-func TestARescueSurvivesOneStrongerTrialWithoutIt(t *testing.T) {
-	rescued, notRescued := newSample(20, true, 1), newSample(21, false, 1)
-	if got := locate([]sample{newSample(5, false, 1), rescued, rescued, notRescued}, 30, true); got.state != Found {
-		t.Errorf("two rescues and one miss: %+v", got)
-	}
-	if got := locate([]sample{rescued, notRescued, notRescued}, 30, true); got.state != NotReached {
-		t.Errorf("one rescue and two misses: %+v", got)
-	}
-}
-
-func TestNoTrialIsSpentWhereTheEffectHasVanished(t *testing.T) {
-	samples := []sample{
-		newSample(17, false, 1), newSample(18, false, 1), newSample(19, false, 1),
-		newSample(20, true, 1), newSample(20, true, 1),
-		newSample(21, false, 1), newSample(21, false, 1),
-	}
-	for _, position := range locate(samples, 24, false).testPositions() {
-		if position > 20 {
-			t.Errorf("wants a trial at step %v", position)
+func TestBracketEndsAtTheNearestStepsWhoseTrialsAgree(t *testing.T) {
+	for _, tt := range []struct {
+		name, outcomes string
+		mustLast       bool
+		want           string // the state, the steps around the threshold, the bracket and the doubts
+	}{
+		{"a cliff", "- . - . . + +", false, "found 2 5, 2 5 []"},
+		{"mixed steps", "- --+ -++ + +", false, "found 1 2, 0 3 []"},
+		{"a stall far from the threshold", "- +-- -- -- + +", false, "found 3 4, 3 4 []"},
+		{"no step lacks the effect", ". . + +", false, "below_tested 0 2, 0 2 []"},
+		{"no effect", "- . -", false, "not_reached 2 2, 2 2 []"},
+		{"a tie", "- +-", false, "not_reached 1 1, 1 1 [1]"},
+		{"the effect ends", "- ++ ++ -- --", false, "found 0 1, 0 1 []"},
+		{"a single trial with the effect", "- + -", false, "found 0 1, 0 1 [1]"},
+		{"a rescue survives one stronger trial without it", "- ++ -", true, "found 0 1, 0 1 []"},
+		{"a rescue that does not last", "- + --", true, "not_reached 2 2, 2 2 []"},
+	} {
+		l := locate(parseSamples(tt.outcomes), tt.mustLast)
+		if got := fmt.Sprintf("%s %d %d, %d %d %v", l.state, l.before, l.at, l.low, l.high, l.doubts); got != tt.want {
+			t.Errorf("%s: %s, want %s", tt.name, got, tt.want)
 		}
 	}
 }

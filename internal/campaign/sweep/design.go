@@ -42,6 +42,8 @@ type Design struct {
 	isFaultField []bool       // for each varied field, whether its path is under one of disturbancePaths
 	sweptFormat  numberFormat // parses and formats the values of the swept factor
 
+	mainOp string // see [chooseMainOp]
+
 	metricScopes   []metric.Scope // the operations, phases and faults that metrics can refer to in the settings' scenarios
 	loadedFromDisk bool           // whether the sweep was loaded from its directory; its metrics are then not validated
 
@@ -161,6 +163,7 @@ func (d *Design) expandSettings(maxRuns int) error {
 			d.controls = append(d.controls, c)
 		}
 	}
+	d.mainOp = chooseMainOp(d.metricScopes)
 	return nil
 }
 

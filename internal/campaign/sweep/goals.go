@@ -61,12 +61,12 @@ func (d *Design) parseGoals() error {
 	return nil
 }
 
-// parseUntil sets the main metric from the sweep file's "until" field. The default is the median latency, relative to
-// the baseline if there are faults.
+// parseUntil sets the main metric from the sweep file's "until" field. The default is the median latency of the main
+// operation, relative to the baseline if there are faults.
 func (d *Design) parseUntil(ops []string) error {
 	w := d.Sweep.Until
 	if w.Text == "" {
-		d.Metric.Query = metric.NewQuery("p50", metric.AllOps, metric.Period{})
+		d.Metric = d.Median()
 		ratio := func(s metric.Scope) []metric.Problem { return d.Metric.CheckRatio("baseline", s) }
 		d.Metric.Relative = len(d.controls) > 0 && d.problemsIfUnmeasurable(ratio) == nil
 		return nil

@@ -2,6 +2,7 @@ package sweep
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -26,13 +27,14 @@ type Job struct {
 	Busy     bool // whether trials stay valid even if other processes keep the host busy
 	NoStacks bool // whether the run saves the cost of sampling stacks and tracing requests
 
-	// Schedule, if set, starts each trial as soon as the store has recovered from the previous one; see [Job.Pace].
+	// Schedule, if set, ends the run as soon as the store has recovered; see [Job.EndOnRecovery].
 	Schedule *plan.Trials
 	// Evaluate, if set, adds its own measurements to the trials of the finished run. It may exclude trials.
 	Evaluate func(finished FinishedRun, trials []Trial) error
 
 	forStabilityMap bool        // whether the run is part of a search for the load above which the store fails metastably
-	timeSlices      []timeSlice // one for each trial if the trials share a cluster; otherwise nil
+	keepsCluster    bool        // whether the trials inject their faults in turn into one cluster
+	timeSlices      []timeSlice // one for each trial, unless the run's own phases are those of its only trial
 }
 
 // Progress is how far a sweep or a profile is when a job starts.
@@ -42,11 +44,8 @@ type Progress struct {
 	Qualifier              string // "about", "at least" or "at most"
 }
 
-// TrialsStartedBy returns how many trials have started at a time of the run. That is unknown for a paced job.
+// TrialsStartedBy returns how many trials have started at a time of the run.
 func (j Job) TrialsStartedBy(t time.Duration) int {
-	if j.Schedule != nil {
-		return 0
-	}
 	return sort.Search(len(j.timeSlices), func(i int) bool { return j.timeSlices[i].start > int64(t) })
 }
 
@@ -73,10 +72,13 @@ func (d *Design) NextJob(done []Trial, version string) (_ Job, ok bool, err erro
 	if len(next) == 0 {
 		return Job{}, false, nil
 	}
-	job, err := d.Job(next, version)
-
 	minRuns, maxRuns := d.Runs(done)
 	left := max(minRuns, len(next))
+
+	if d.Sweep.Standing {
+		next = trialsForOneCluster(next, done)
+	}
+	job, err := d.Job(next, version)
 	job.Progress = Progress{len(done), left, time.Duration(left) * d.trialDuration(done), "about"}
 	if maxRuns > left || d.Sweep.Search {
 		job.Progress.Qualifier = "at least"
@@ -222,7 +224,7 @@ func (d *Design) restAfter(kinds []string) (total, baseline time.Duration) {
 // newLongRunningJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
 // fault-free period, which is its baseline.
 func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
-	var j Job
+	j := Job{keepsCluster: true}
 	var combined scenarios.Scenario
 	var faultNames []string // Each trial repeats the names, which a plan allows but a scenario does not.
 	at := time.Duration(0)
@@ -258,6 +260,9 @@ func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
 		}
 		j.Trials = append(j.Trials, v)
 		j.timeSlices = append(j.timeSlices, t)
+		if !v.Control && slices.ContainsFunc(faults, spoilsByDesign) {
+			break
+		}
 		rest, _ := d.restAfter(kinds)
 		at += length + rest
 	}

@@ -11,7 +11,6 @@ import (
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
-	"brownout/internal/analysis/opstats"
 	"brownout/internal/run"
 )
 
@@ -21,20 +20,17 @@ type FinishedRun struct {
 	Result run.Result
 	Events []run.Event
 	Host   interference.Intervals
-
-	timeout int64
 }
 
-// Goodput returns the rate of the requests that succeeded in a period and within their timeout.
+// Goodput returns the rate of the requests that became due in a period and succeeded within their timeout. The
+// summaries of a load tool have no due times, so their successes count when they happened.
 func (r FinishedRun) Goodput(span run.Span) float64 {
-	all := metric.Ops{Kind: metric.AllOps}
-	inTime := r.Completed(all, []run.Span{span})
-	for op := range r.Operations(all, span) {
-		if span.Contains(op.Return) && opstats.IsLate(op, r.timeout) && !op.Aborted() {
-			inTime--
-		}
+	all, spans := metric.Ops{Kind: metric.AllOps}, []run.Span{span}
+	if !r.Load.PerRequest {
+		return float64(r.Completed(all, spans)) / span.Seconds()
 	}
-	return float64(inTime) / span.Seconds()
+	counts := r.Count(all, spans)
+	return float64(counts.OK-counts.Late) / span.Seconds()
 }
 
 // Measure returns the trials of the finished run in fsys. runErr is why the run has no result, or nil.
@@ -54,11 +50,6 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	if j.Schedule != nil {
-		if j, err = j.withStartedTrials(events); err != nil {
-			return nil, err
-		}
-	}
 	rec, err := judge.OpenRecording(context.Background(), fsys, res, j.Queries...)
 	if err != nil {
 		return nil, err
@@ -70,11 +61,15 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 		j.measureSlices(rec, res, out)
 	}
 
-	finished := FinishedRun{rec, res, events, others, int64(j.Plan.Load.Timeout)}
+	finished := FinishedRun{rec, res, events, others}
+	if j.keepsCluster {
+		out = untilSpoiled(finished, out)
+	}
 	for i, v := range out {
 		if res.Verdict == run.Fail && res.Reason.IsStoreFailure() {
 			out[i].StoreFailure = run.FirstLine(res.Why)
 		}
+		out[i].Duration = int64(took) / int64(len(out))
 		out[i].ForeignCPU = v.maxForeignCPU(others)
 		out[i].LimitUnreached = slices.ContainsFunc(j.faultsOf(i, res), run.Fault.IsUnreachedLimit)
 		if p, ok := Goodput.phase(v); ok && p.End > p.Start {
@@ -115,7 +110,7 @@ func (j Job) measureWholeRun(rec *judge.Recording, res run.Result, v *Trial) {
 func (j Job) measureSlices(rec *judge.Recording, res run.Result, trials []Trial) {
 	for i, slice := range j.timeSlices {
 		start, end := slice.activeSpan(j.faultsOf(i, res))
-		if j.Schedule != nil { // Each paced trial has the same length, even if its fault ends by itself.
+		if j.Schedule != nil { // The trial has this length even if its fault ends by itself.
 			end = start + int64(j.Schedule.MinLength)
 		}
 		before := cmp.Or(slice.baseline, [2]int64{start - slice.baselineLength, start})

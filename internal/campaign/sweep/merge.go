@@ -108,7 +108,7 @@ func (d *Design) CheckHostsComparable(trials []Trial) (hostSummary string, err e
 	}
 	baseline := d.Metric
 	if baseline.MayBeZero() { // The hosts are compared by a geometric mean, which needs a positive metric.
-		baseline = NewMetric("p50")
+		baseline = d.Median()
 	}
 	baseline.Relative = false
 	baseline.Period = metric.Phase("baseline")

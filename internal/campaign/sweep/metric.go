@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/run"
 )
 
@@ -13,12 +14,17 @@ type Metric struct {
 	Relative        bool // whether the value is divided by its value in the trial's baseline phase
 	RelativeToFault bool // whether a Relative value is divided by the fault phase's value instead
 	Percent         bool // whether a count of outcomes is given as a percentage of the operations
+
+	isOnlyIfNotable bool // whether a downtime counts as 0 unless a run's result would report it
 }
 
-// Every trial has these metrics. Goodput is the rate of the requests that succeeded within their timeout.
+// Every trial has these metrics.
 var (
+	// Goodput is the rate of the requests that became due during the fault and succeeded within their timeout.
 	Goodput  = NewMetric("goodput")
 	Downtime = NewMetric(metric.Downtime)
+	// Outage is the downtime as figures draw it: 0 if that was only the wait for a slow reply.
+	Outage = Metric{Query: Downtime.Query, isOnlyIfNotable: true}
 )
 
 // NewMetric returns a statistic, such as p99, of all operations during the fault.
@@ -108,6 +114,9 @@ func (f Metric) absoluteValue(v Trial) (float64, bool) {
 	}
 	if f.Percent {
 		m = m.AsPercentOfOps()
+	}
+	if f.isOnlyIfNotable && m.Value < float64(opstats.NotableOutage(v.Phases)) {
+		m.Value = 0
 	}
 	return m.Value, m.Problem == ""
 }

@@ -15,7 +15,7 @@ import (
 
 // valueFromPhases returns the metric's absolute value in a trial that has no stored value for it.
 func (f Metric) valueFromPhases(v Trial) (float64, bool) {
-	if f.IsSeries() || f.CountsFromHeal() || f.Percent || f.Shard != "" || f == Goodput || f == Downtime {
+	if f.IsSeries() || f.CountsFromHeal() || f.Percent || f.Shard != "" || f == Goodput || f.Name == metric.Downtime {
 		return 0, false // Older versions did not support these metrics.
 	}
 	if f.Name == metric.LeaderChanges {
@@ -77,17 +77,22 @@ func (t Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, b
 	return q, q.N > 0 && (charged || o.Fail <= o.OK+o.Unknown)
 }
 
-// remeasureOldTrials measures the latencies of one run's trials again, if they are from a version that did not count
-// failures as timeouts.
+// remeasureOldTrials measures the latencies of one run's trials again, if an older version did not store the median
+// latency and the statistics of the phases cannot replace it. Those do not count failures as timeouts.
 func (d *Design) remeasureOldTrials(fsys fs.FS, trials []Trial) error {
-	uncharged := func(v Trial) bool {
-		return v.Values == nil && v.FailuresAsTimeouts == nil &&
-			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return p.Ops[metric.AllOps].Errors() > 0 })
+	needsHistory := func(v Trial) bool {
+		_, hasMedian := v.Values[d.Median().Query.String()]
+		hasErrors := slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return p.Ops[metric.AllOps].Errors() > 0 })
+		isUncharged := hasErrors && v.FailuresAsTimeouts == nil
+		return !hasMedian && v.Phases != nil && (isUncharged || d.mainOp == opOfEachSetting)
 	}
-	if !slices.ContainsFunc(trials, uncharged) {
+	if !slices.ContainsFunc(trials, needsHistory) {
 		return nil
 	}
-	queries := slices.DeleteFunc(d.queries(), func(q metric.Query) bool { return !q.IsLatency() })
+	queries := slices.DeleteFunc(d.queries(), func(q metric.Query) bool {
+		_, isStored := trials[0].Values[q.String()]
+		return isStored || !q.IsLatency()
+	})
 	rec, err := judge.OpenRecording(context.Background(), fsys, run.Result{}, queries...)
 	if err != nil {
 		return err

@@ -230,14 +230,10 @@ func (d *Design) NarrowingHint(z CurveThreshold) string {
 
 // Metrics returns the metrics to plot: the main metric, the metrics in the sweep's limits, throughput, p50 and p99.
 func (d *Design) Metrics() (out []Metric) {
-	all := d.requestedMetrics()
-	for _, name := range []string{"throughput", "p50", "p99"} {
-		all = append(all, Metric{
-			Query:    metric.NewQuery(name, d.Metric.opKind(), metric.Period{}),
-			Relative: d.Metric.Relative,
-		})
+	secondary := func(name string) Metric {
+		return Metric{Query: metric.NewQuery(name, d.namedOp(), metric.Period{}), Relative: d.Metric.Relative}
 	}
-	for _, f := range all {
+	for _, f := range append(d.requestedMetrics(), secondary("throughput"), d.Median(), secondary("p99")) {
 		if !slices.Contains(out, f) {
 			out = append(out, f)
 		}

@@ -124,7 +124,7 @@ func TestLatencyCountsRefusedOperationsAsTimeouts(t *testing.T) {
 	if v, ok := p50.ValueIn(trials[0]); ok {
 		t.Errorf("without the history, refusals have a latency of %v ns", v)
 	}
-	if err := (&Design{Metric: p50}).remeasureOldTrials(fsys, trials); err != nil {
+	if err := (&Design{Metric: p50, Sweep: &scenarios.Sweep{}, mainOp: "put"}).remeasureOldTrials(fsys, trials); err != nil {
 		t.Fatal(err)
 	}
 	if v, ok := p50.ValueIn(trials[0]); !ok || v < 0.99e9 {

@@ -52,6 +52,23 @@ func FindThreshold(l Limit, points []Point) Crossing {
 	return c
 }
 
+// A Sample holds the latencies of the trials at one swept value.
+type Sample struct {
+	Dose   float64
+	Values []float64
+}
+
+// FitCrossing returns where a rising latency exceeds a limit. isSmooth is false unless a line could be fitted there.
+// The samples must be in ascending order.
+func FitCrossing(samples []Sample, limit float64) (c Crossing, isSmooth bool) {
+	var points []Point
+	for _, s := range samples {
+		points = append(points, Point{Dose: s.Dose, Values: s.Values})
+	}
+	c = FindThreshold(Limit{Metric: NewMetric("p50"), Value: limit, Cmp: ">="}, points)
+	return c, c.Found && !c.isDiscontinuous && !c.HoldsBelow
+}
+
 // isBoundBelowLimit reports whether a point's latency or downtime is mostly known as a lower bound below the limit.
 func (l Limit) isBoundBelowLimit(p Point) bool {
 	return l.Metric.Op != "" && 2*p.Bounds >= p.N && p.Mid <= l.Value

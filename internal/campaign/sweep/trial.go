@@ -18,7 +18,7 @@ type Trial struct {
 	Attempt int    `json:"try"`            // attempt at this setting in this block, from 1
 	Run     string `json:"run,omitempty"`  // name of the run's directory
 	Host    string `json:"host,omitempty"` // identifier of the host that ran the trial
-	// FaultID is the ID of the trial's fault in the run's result. It is set only by a paced job; see [Job.Pace].
+	// FaultID is the ID of the trial's fault in the run's result. Only [Job.EndOnRecovery] sets it.
 	FaultID string `json:"fault_id,omitempty"`
 
 	Excluded string `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
@@ -34,6 +34,9 @@ type Trial struct {
 
 	// LimitUnreached is set if a fault was a quota or another limit that the node stayed below.
 	LimitUnreached bool `json:"limit_unreached,omitempty"`
+
+	// SpoiledCluster is set if a trial on a long-running cluster changed the leader or overloaded the store.
+	SpoiledCluster bool `json:"spoiled_cluster,omitempty"`
 
 	Recovery run.RecoveryClass `json:"recovery,omitempty"`
 	// StoreFailure describes the crash, hang or failed recovery of the trial's run, if there was one.

@@ -11,7 +11,6 @@ import (
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // toleratedReasons make a run inconclusive, but leave its timings valid.
@@ -31,16 +30,16 @@ func (j Job) excludeInvalid(finished FinishedRun, trials []Trial) {
 	needsFault := !j.forStabilityMap || res.Recovery == nil || res.Recovery.Class != run.Overloaded
 
 	for i, v := range trials {
-		var unverified, unrecovered string
+		var unverified, unfit string
 		if needsFault {
 			unverified = whyUnverified(j.faultsOf(i, res), res)
-			unrecovered = whyUnfitBaseline(v, trials)
+			unfit = whyUnfitBaseline(v)
 		}
 		if j.timeSlices != nil && len(j.faultsOf(i, res)) < len(j.timeSlices[i].faults) {
 			unverified = "a fault was never active"
 		}
 		trials[i].FaultUnverified = broken == "" && unverified != ""
-		trials[i].Excluded = cmp.Or(broken, unverified, j.whyHostBusy(v, finished.Interference), unrecovered)
+		trials[i].Excluded = cmp.Or(broken, unverified, j.whyHostBusy(v, finished.Interference), unfit)
 	}
 }
 
@@ -95,26 +94,12 @@ func (j Job) whyHostBusy(v Trial, model *interference.Model) string {
 	return ""
 }
 
-// whyUnfitBaseline returns a reason if the store did not work before a trial's fault, or had not recovered from an
-// earlier trial. all holds the trials of the run.
-func whyUnfitBaseline(v Trial, all []Trial) string {
-	const maxLatencyRatio = 2
-	baselineOf := func(t Trial) run.Ops {
-		p, _ := t.Phase("baseline")
-		return p.Ops[metric.AllOps]
-	}
-	own := baselineOf(v)
-	if _, hasFault := v.Phase("fault"); hasFault && own.Errors() > 0 && own.Rate == 0 {
+// whyUnfitBaseline returns a reason if the store did not work before a trial's fault.
+func whyUnfitBaseline(v Trial) string {
+	baseline, _ := v.Phase("baseline")
+	all := baseline.Ops[metric.AllOps]
+	if _, hasFault := v.Phase("fault"); hasFault && all.Errors() > 0 && all.Rate == 0 {
 		return "no request succeeded before the fault"
-	}
-
-	var latencies []int64
-	for _, other := range all {
-		latencies = append(latencies, baselineOf(other).Response.P50)
-	}
-	if typical := stats.Median(latencies); typical > 0 && own.Response.P50 > maxLatencyRatio*typical {
-		return fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials",
-			float64(own.Response.P50)/float64(typical))
 	}
 	return ""
 }

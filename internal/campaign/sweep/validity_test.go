@@ -46,15 +46,10 @@ func TestValidityIsTheSameOnAnOwnAndOnASharedCluster(t *testing.T) {
 	}
 }
 
-func TestTrialNeedsAHealthyStoreBeforeItsFault(t *testing.T) {
-	withMedian := func(p50 int64) Trial {
-		return trialWithBaseline(run.Ops{OK: 9, Fail: 1, Rate: 9, Response: run.Quantiles{P50: p50}})
-	}
-	trials := []Trial{withMedian(10), withMedian(10), withMedian(20), withMedian(21)}
-	trials = append(trials, trialWithBaseline(run.Ops{Fail: 9}))
-	for i, want := range []bool{false, false, false, true, true} {
-		if why := whyUnfitBaseline(trials[i], trials); (why != "") != want {
-			t.Errorf("trial %d is excluded because %q", i, why)
+func TestTrialNeedsAWorkingStoreBeforeItsFault(t *testing.T) {
+	for ops, want := range map[run.Ops]bool{{OK: 9, Fail: 1, Rate: 9}: false, {Fail: 9}: true} {
+		if why := whyUnfitBaseline(trialWithBaseline(ops)); (why != "") != want {
+			t.Errorf("%+v is excluded because %q", ops, why)
 		}
 	}
 }

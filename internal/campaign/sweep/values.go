@@ -18,7 +18,11 @@ func (d *Design) queries() (all []metric.Query) {
 			all = append(all, q)
 		}
 	}
-	for _, f := range d.Metrics() {
+	metrics := d.Metrics()
+	if pooled, isReplaced := d.PooledMedian(); isReplaced {
+		metrics = append(metrics, pooled)
+	}
+	for _, f := range metrics {
 		add(f.Query)
 		if !f.CountsFromHeal() {
 			add(f.In("baseline"))
@@ -37,13 +41,15 @@ func (f Metric) errorsQuery() metric.Query {
 	return q
 }
 
-// measure evaluates the queries and stores the results in t.Values. src is the source of rec, with only
-// the trial's own faults.
+// measure evaluates the queries and adds the results to t.Values. src is the source of rec, with only the trial's own
+// faults.
 func (t *Trial) measure(rec *judge.Recording, src metric.Source, queries []metric.Query) {
 	src.Phases = t.Phases
-	t.Values = map[string]metric.Measurement{}
+	if t.Values == nil {
+		t.Values = map[string]metric.Measurement{}
+	}
 	for _, written := range queries {
-		q := t.resolvePeriod(written)
+		q := t.resolvePeriod(resolveOp(written, rec.PlannedLoad()))
 		spans, _ := q.Spans(src)
 		m := rec.WithBound(q, spans, q.Measure(src, metric.SamplePolicy{}))
 		if m.Reason == run.TooLittleData && spans != nil && allClientsHung(src, spans) {

@@ -18,7 +18,6 @@ import (
 	profilereport "brownout/internal/campaign/profile/report"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 	"brownout/internal/runner"
@@ -85,7 +84,8 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 	f.DurationVar(&opt.Hold, "hold", 0,
 		"length of each fault; a failover that takes longer is not seen "+
 			"(default 5s; etcd, zookeeper 3s; nats 10s)")
-	f.BoolVar(&opt.Quick, "quick", false, "finish within 6 minutes (more if --hold is above 5s), with few points")
+	f.BoolVar(&opt.Quick, "quick", false,
+		"finish within 6 minutes (more if --hold is above 5s, or the store starts slowly), with few points")
 	f.StringSliceVar(&opt.Faults, "fault", nil,
 		"faults or families to vary: "+profileFaultKinds()+" (default: all but the last two)")
 	f.StringSliceVar(&opt.Roles, "role", nil,
@@ -223,10 +223,9 @@ func (m *profileMeasurer) measure(ctx context.Context, job sweep.Job, dir string
 	if m.invalidRuns >= maxInvalidProfileRuns ||
 		(m.invalidRuns >= minInvalidProfileRuns && m.invalidTime >= m.design.TimeLimit/4) {
 		return nil, fmt.Errorf("%w: %s. On a busy host, try again later or add --busy-host. If the limit is missed "+
-			"without a fault, loosen --limit or lower --load", errNoValidTrials, m.lastExclusion)
+			"without a fault, loosen --limit, lower --load or lengthen timeline.warmup", errNoValidTrials, m.lastExclusion)
 	}
 	began := time.Now()
-	fmt.Fprintf(m.o.WrappedErrOut(), "run %s: %s\n", job.Name, quantity.Plural(len(job.Trials), "trial"))
 	trials, err := measureJob(ctx, &m.flags, m.o, job, dir, m.design.Line)
 	if err != nil {
 		return nil, err

@@ -41,7 +41,7 @@ func measureJob(
 		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Entries: scenarios.Entries{},
 		Dir: dir, ID: runner.NewID(j.Plan.Scenario),
 		Trials: j.Schedule, NoStacks: j.NoStacks || opt.NoStacks, KeepData: opt.Keep,
-		Status: counter.onLoad, Event: counter.onEvent,
+		Status: counter.onLoad,
 		Warn: func(err error) {
 			live.ClearStatus()
 			fmt.Fprintln(o.WrappedErrOut(), "brownout:", err)
@@ -105,13 +105,6 @@ type trialCounter struct {
 	mu        sync.Mutex
 	started   int // the number of the job's trials that have started
 	loadStart time.Time
-}
-
-func (c *trialCounter) onEvent(e run.Event) {
-	if e.Type == run.TrialStarted {
-		data, _ := run.Unpack[run.TrialData](e) // Measuring the trials reports a bad event.
-		c.show(data.Trial+1, "")
-	}
 }
 
 func (c *trialCounter) onLoad(l workload.Progress) {

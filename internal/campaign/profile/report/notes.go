@@ -113,6 +113,9 @@ func openNotes(r profile.Results) []string {
 // markNotes explains the thresholds that depend on brownout's clients, load or hold.
 func markNotes(r profile.Results) (notes []string) {
 	for _, t := range allThresholds(r) {
+		if t.State == profile.Found && t.Basis != profile.BasisFit {
+			notes = append(notes, "[ ] The tested intensities on both sides of the threshold.")
+		}
 		if t.ClientLimited {
 			notes = append(notes, fmt.Sprintf("%s Set by the fixed pool of %s; workload.load.clients moves it.",
 				clientLimitedMark, quantity.Plural(r.MaxClients, "client")))

@@ -156,13 +156,18 @@ func newPageRow(dir string, r profile.Results, cell profile.Cell, pairs []profil
 	if cell.Rescue.HasEffect() {
 		row.RescueName = rescueName(cell.RescuedBy)
 	}
+
+	var about string
+	if cell.Tolerated.Basis == profile.BasisBracket || cell.Rescue.Basis == profile.BasisBracket {
+		about = "about "
+	}
 	switch zone := cell.DangerZone; {
 	case cell.NotMeasured != "" || cell.Tolerated.IsWithheld():
 		row.Zone = "–"
 	case zone != nil && zone.EndsWithRescue:
-		row.Zone = formatNumber(zone.From) + " to " + formatNumber(zone.To) + unit
+		row.Zone = about + formatNumber(zone.From) + " to " + formatNumber(zone.To) + unit
 	case zone != nil:
-		row.Zone = "from " + formatNumber(zone.From) + unit + " on"
+		row.Zone = "from " + about + formatNumber(zone.From) + unit + " on"
 	}
 	for _, name := range profile.ThresholdNames {
 		row.Differs = append(row.Differs, slices.ContainsFunc(pairs, func(pair profile.ThresholdPair) bool {

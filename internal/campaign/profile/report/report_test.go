@@ -20,7 +20,7 @@ import (
 )
 
 func found(value, low, high float64) profile.Threshold {
-	return profile.Threshold{State: profile.Found, Value: value, Low: low, High: high}
+	return profile.Threshold{State: profile.Found, Value: value, Low: low, High: high, Basis: profile.BasisFit}
 }
 
 // harmlessCell returns a cell that harms at no intensity.
@@ -131,6 +131,20 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 		{
 			"an open threshold", func(r *profile.Results) { r.Cells[0].Tolerated.Open = profile.OpenByNoise },
 			[]string{"21? (18–26)", "delay of roughly 21ms", "? Left open: 1 threshold by noise."},
+		},
+		{
+			"only the tested bracket is known",
+			func(r *profile.Results) {
+				r.Cells[0].Tolerated.Basis = profile.BasisInterpolation
+				r.Cells[0].Rescue = profile.Threshold{State: profile.Found, Low: 1250, High: 1600, Basis: profile.BasisBracket}
+				r.Cells[2].Collapse.Basis = profile.BasisBracket
+			},
+			[]string{"21 [18–26]", " [1250–1600] ", "only at 1250 to 1600ms.", "and 1.2 to 0.75Mbit/s halves", "[ ] The tested"},
+		},
+		{
+			"a chosen rate without a capacity",
+			func(r *profile.Results) { r.LoadPercent, r.FixedRate = 0, 400 },
+			[]string{"Load 400/s, limit"},
 		},
 		{
 			"too few clients", func(r *profile.Results) { r.Cells[1].Collapse.ClientLimited = true },

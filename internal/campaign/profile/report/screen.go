@@ -72,16 +72,15 @@ func describeEffort(r profile.Results) string {
 
 // A tableLayout is one way to print the table. A narrow terminal gets a denser one.
 type tableLayout struct {
-	gap            int    // spaces between columns
-	intervalFormat string // "" leaves out the confidence intervals
-	isBrief        bool   // whether the headings and labels are shortened
+	gap          int  // spaces between columns
+	hasIntervals bool // whether an estimate is followed by its interval or bracket
+	isBrief      bool // whether the headings and labels are shortened
 }
 
 var tableLayouts = []tableLayout{
-	{gap: 2, intervalFormat: " (%s)"},
-	{gap: 2, intervalFormat: " (%s)", isBrief: true},
-	{gap: 1, intervalFormat: " (%s)", isBrief: true},
-	{gap: 1, intervalFormat: " %s", isBrief: true},
+	{gap: 2, hasIntervals: true},
+	{gap: 2, hasIntervals: true, isBrief: true},
+	{gap: 1, hasIntervals: true, isBrief: true},
 	{gap: 1, isBrief: true},
 }
 
@@ -110,8 +109,8 @@ func (l tableLayout) cells(r profile.Results) (table [][]string) {
 		}
 		for _, entry := range row.Entries {
 			column := entry.Value + entry.Marks
-			if entry.Interval != "" && l.intervalFormat != "" {
-				column += fmt.Sprintf(l.intervalFormat, entry.Interval)
+			if entry.Interval != "" && l.hasIntervals {
+				column += " " + entry.Interval
 			}
 			columns = append(columns, column)
 		}

@@ -136,8 +136,8 @@ func describeHarm(cell profile.Cell) string {
 
 // intensityOf formats one of a cell's thresholds for a sentence.
 func intensityOf(cell profile.Cell, t profile.Threshold) string {
-	intensity := formatIntensity(faultOf(cell.CellID), t.Value)
-	if t.Open != "" && t.State == profile.Found {
+	intensity := formatThreshold(faultOf(cell.CellID), t)
+	if t.Open != "" && t.State == profile.Found && t.Basis != profile.BasisBracket {
 		return "roughly " + intensity
 	}
 	return intensity
@@ -186,12 +186,16 @@ func describeLoad(r profile.Results) string {
 		if cell.Rate == 0 {
 			continue
 		}
+		rates = append(rates, cell.Rate)
+		if r.LoadPercent == 0 && cell.Capacity == 0 {
+			continue
+		}
+
 		percent := quantity.RoundToDigits(100*cell.Rate/cell.Capacity, 2)
 		wasLowered := r.MaxRate > 0 && percent < 0.9*r.LoadPercent // by more than the rate's rounding
 		if r.LoadPercent > 0 && !wasLowered {
 			percent = r.LoadPercent
 		}
-		rates = append(rates, cell.Rate)
 		percents = append(percents, percent)
 	}
 
@@ -204,6 +208,8 @@ func describeLoad(r profile.Results) string {
 		return "not measured"
 	case r.LoadPercent == 0 && r.FixedRate == 0:
 		return formatRange(rates) + "/s (the load tool's own pace)"
+	case percents == nil:
+		return formatRange(rates) + "/s"
 	case slices.ContainsFunc(r.Cells, func(c profile.Cell) bool { return c.CapacityBound != "" }):
 		return formatRange(rates) + "/s (≤" + formatRange(percents) + "% of capacity)"
 	}
@@ -276,7 +282,7 @@ func describeThreshold(fault profile.Fault, t profile.Threshold) string {
 	case profile.BelowTested:
 		return beforeSign(fault) + formatIntensity(fault, t.Value)
 	}
-	return formatIntensity(fault, t.Value)
+	return formatThreshold(fault, t)
 }
 
 // methods returns a paragraph on how a profile was measured, for a paper.
@@ -286,18 +292,27 @@ func methods(r profile.Results) string {
 		r.Setup,
 		describeConditions(r) + ".",
 		strings.Join(slices.Concat(capacityDefinition(r), setupSentences(r), failoverNotes(r)), " "),
-		"Each trial injected one fault into one node, once the store had recovered from the previous trial, and " +
-			"its intensity was verified.",
+		trialDefinition(r),
 		goodputDefinition(r),
 		"A point of a curve is the mean of its trials, geometric for latency, with Student's 95 % interval.",
-		"A threshold is the intensity at which half of the trials show an effect. Its 95 % interval comes from the " +
-			"posterior of a logistic dose-response curve of unknown steepness, which also chose the next intensity.",
+		"A threshold is the intensity from which most trials show an effect, and was bracketed by bisection. Where " +
+			"the latency rose smoothly, the tolerated intensity comes from a line through the nearby latencies, with " +
+			"Fieller's 95 % interval if it rests on four trials or more.",
 		fmt.Sprintf("%d of %d trials were valid.", r.ValidTrials, r.Trials),
 	}
 	for _, exclusion := range r.Exclusions {
 		sentences = append(sentences, fmt.Sprintf("We excluded %d for the reason “%s”.", exclusion.N, exclusion.Why))
 	}
 	return strings.Join(sentences, " ")
+}
+
+// trialDefinition returns a sentence on how the trials ran.
+func trialDefinition(r profile.Results) string {
+	cluster := "of a fresh cluster"
+	if !r.HasFreshClusters() {
+		cluster = "of a cluster that had recovered from earlier trials"
+	}
+	return "Each trial injected one fault into one node " + cluster + ", and its intensity was verified."
 }
 
 // goodputDefinition returns sentences on what counts as goodput, and as its collapse.

@@ -23,7 +23,7 @@ const (
 // A tableEntry is the text of one threshold, in the unit of its cell.
 type tableEntry struct {
 	Value    string
-	Interval string // the confidence interval, or ""
+	Interval string // the confidence interval in parentheses, the tested bracket in square brackets, or ""
 	Marks    string
 }
 
@@ -57,8 +57,7 @@ func newTableRow(r profile.Results, cell profile.Cell, unit string) tableRow {
 func newTableEntry(fault profile.Fault, t profile.Threshold, unit, notReached string) (entry tableEntry) {
 	switch t.State {
 	case profile.Found:
-		entry.Value = formatNumber(t.Value) + unit
-		entry.Interval = formatNumber(t.Low) + "–" + formatNumber(t.High) + unit
+		entry = newFoundEntry(t, unit)
 	case profile.BelowTested:
 		entry.Value = beforeSign(fault) + formatNumber(t.Value) + unit
 	case profile.NotReached:
@@ -81,6 +80,18 @@ func newTableEntry(fault profile.Fault, t profile.Threshold, unit, notReached st
 		entry.Marks += loadMark
 	}
 	return entry
+}
+
+func newFoundEntry(t profile.Threshold, unit string) tableEntry {
+	estimate := formatNumber(t.Value) + unit
+	bracket := "[" + formatExactly(t.Low) + "–" + formatExactly(t.High) + unit + "]"
+	switch t.Basis {
+	case profile.BasisBracket:
+		return tableEntry{Value: bracket}
+	case profile.BasisInterpolation:
+		return tableEntry{Value: estimate, Interval: bracket}
+	}
+	return tableEntry{Value: estimate, Interval: "(" + formatNumber(t.Low) + "–" + formatNumber(t.High) + unit + ")"}
 }
 
 // beyondSign returns the sign for "at least as strong as", and beforeSign the one for "milder than".
@@ -145,10 +156,10 @@ func formatSeconds(d time.Duration) string {
 	return strconv.FormatFloat(d.Round(100*time.Millisecond).Seconds(), 'f', -1, 64) + "s"
 }
 
-// formatNumber formats an intensity with two significant digits, which is more than its interval supports.
-func formatNumber(v float64) string {
-	return strconv.FormatFloat(quantity.RoundToDigits(v, 2), 'f', -1, 64)
-}
+// formatNumber formats an estimate with two significant digits.
+func formatNumber(v float64) string { return formatExactly(quantity.RoundToDigits(v, 2)) }
+
+func formatExactly(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // formatIntensity formats an intensity with its unit, for a sentence.
 func formatIntensity(fault profile.Fault, v float64) string {
@@ -157,6 +168,19 @@ func formatIntensity(fault profile.Fault, v float64) string {
 		return formatNumber(v/millisecondsPerSecond) + "s"
 	}
 	return formatNumber(v) + fault.Unit
+}
+
+// formatThreshold formats a threshold for a sentence: its estimate, or the tested bracket from its mild end.
+func formatThreshold(fault profile.Fault, t profile.Threshold) string {
+	if t.Basis != profile.BasisBracket {
+		return formatIntensity(fault, t.Value)
+	}
+
+	mild, strong := t.Low, t.High
+	if fault.IsLimit() {
+		mild, strong = strong, mild
+	}
+	return formatExactly(mild) + " to " + formatExactly(strong) + fault.Unit
 }
 
 // rescueName returns the name of a way in which the clients are rescued from a slow node.

@@ -34,13 +34,17 @@ func writeFigures(
 	d *sweep.Design, trials []sweep.Trial, r sweep.Results,
 ) (main *figure.Figure, charts []*figure.Figure, err error) {
 	metrics := d.Metrics()
-	rows := []sweep.Metric{metrics[slices.IndexFunc(metrics, sweep.Metric.IsLatency)], sweep.Goodput, sweep.Downtime}
+	rows := []sweep.Metric{metrics[slices.IndexFunc(metrics, sweep.Metric.IsLatency)], sweep.Goodput, sweep.Outage}
+	if slices.Contains(metrics, sweep.Downtime) { // The sweep file asks for it, so short gaps matter too.
+		rows[2] = sweep.Downtime
+	}
 	for _, f := range rows {
 		if !slices.Contains(metrics, f) {
 			metrics = append(metrics, f)
 		}
 	}
 	points := figure.Points(d.PlacedPoints(metrics, trials))
+	pooled, isPooledReplaced := d.PooledMedian()
 
 	w := figure.Writer{PageDir: r.Dir}
 	main = w.Grid("sweep", points.Grid(figure.Title(r.Name, r.Unfinished), rows, nil))
@@ -48,9 +52,18 @@ func writeFigures(
 		charts = append(charts, w.Chart(stabilityMapFile, chart))
 	}
 	for _, f := range metrics {
-		if chart, ok := newMetricChart(d, f, points, r); ok {
-			charts = append(charts, w.Chart(fileName(f.String()), chart))
+		chart, ok := newMetricChart(d, f, points, r)
+		if !ok {
+			continue
 		}
+		charts = append(charts, w.Chart(fileName(f.String()), chart))
+		if f == d.Median() && isPooledReplaced { // Scripts may expect the median's chart under this name.
+			w.Chart(fileName(pooled.String()), chart)
+		}
+	}
+
+	if isPooledReplaced {
+		points = append(points, d.PlacedPoints([]sweep.Metric{pooled}, trials)...)
 	}
 	return main, charts, cmp.Or(w.Err, figure.WriteTable(r.Dir, points))
 }

@@ -56,8 +56,8 @@ func simulateSweep(t *testing.T, file string) (*sweep.Design, []sweep.Trial) {
 				times = 1
 			}
 			for name, p50 := range map[string]float64{"baseline": 1e6, "fault": 1e6 * times * (1 + 0.05*float64(v.Block))} {
-				v.Phases = append(v.Phases,
-					run.Phase{Name: name, Ops: map[string]run.Ops{"all": {Rate: 300, Response: run.Quantiles{P50: int64(p50), P99: int64(2 * p50), N: 99}}}})
+				ops := run.Ops{Rate: 300, Response: run.Quantiles{P50: int64(p50), P99: int64(2 * p50), N: 99}}
+				v.Phases = append(v.Phases, run.Phase{Name: name, Ops: map[string]run.Ops{"all": ops, "put": ops}})
 			}
 			trials = append(trials, v)
 		}
@@ -95,8 +95,8 @@ func TestPageShowsThresholdsAndWritesValidSVGAndPDFCharts(t *testing.T) {
 		}
 	}
 	drawn, err := filepath.Glob(filepath.Join(dir, figure.Dir, "*.svg"))
-	if err != nil || len(drawn) != 5 {
-		t.Errorf("figures %q, %v; want 5", drawn, err)
+	if err != nil || len(drawn) != 6 {
+		t.Errorf("figures %q, %v; want 6", drawn, err)
 	}
 	for _, name := range drawn {
 		pdf := strings.TrimSuffix(name, ".svg") + ".pdf"
@@ -158,6 +158,24 @@ func TestStoppedSweepHasItsTablesAndSaysThatItIsUnfinished(t *testing.T) {
 			if text, err := os.ReadFile(filepath.Join(dir, name)); !bytes.Contains(text, []byte(want)) {
 				t.Errorf("after %d trials, %s lacks %q: %v", done, name, want, err)
 			}
+		}
+	}
+}
+
+func TestPooledMedianKeepsItsRowsAndItsFileButIsNotDrawn(t *testing.T) {
+	scenario, _, _ := strings.Cut(sweepFile, "limits:")
+	dir := writeSweepPage(t, scenario+"repeats: 1\n")
+
+	points, _ := os.ReadFile(filepath.Join(dir, figure.Table+".csv"))
+	for _, metric := range []string{",p50 / baseline,", ",p50(put) / baseline,"} {
+		if !strings.Contains(string(points), metric) {
+			t.Errorf("the points lack %s", metric)
+		}
+	}
+	for _, name := range []string{File, "figures/p50-baseline.svg"} {
+		text, _ := os.ReadFile(filepath.Join(dir, name))
+		if !strings.Contains(string(text), "p50 latency of put vs.") || strings.Contains(string(text), "p50 latency vs.") {
+			t.Errorf("%s does not show only the median of the writes", name)
 		}
 	}
 }

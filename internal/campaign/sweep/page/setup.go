@@ -105,6 +105,9 @@ func describeOrder(d *sweep.Design, trials []sweep.Trial) string {
 		if d.Sweep.Rest > 0 {
 			clusters += ", with a pause of " + quantity.Duration(d.Sweep.Rest)
 		}
+		if slices.ContainsFunc(trials, func(t sweep.Trial) bool { return t.SpoiledCluster }) {
+			clusters += "; a new cluster followed each trial that changed the leader or overloaded the store"
+		}
 	}
 	return "Trials ran in randomized blocks" + controls + ", " + clusters + ". " + seeds
 }
