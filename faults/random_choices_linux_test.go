@@ -48,21 +48,29 @@ var (
 var randomFaults = []randomFault{
 	{
 		[]string{"net.loss", "net.delay", "net.duplicate", "net.reorder", "net.corrupt"},
-		linksToBoth, faults.Dose{"percent": 50.0}, observePackets,
+		linksToBoth,
+		faults.Dose{"percent": 50.0},
+		observePackets,
 	},
 	{[]string{"disk.error"}, bothNodes, faults.Dose{"op": "fsync", "errno": "EIO", "percent": 50.0}, observeFsyncs},
 	{
 		[]string{"disk.delay", "disk.hang", "disk.corrupt"},
-		bothNodes, faults.Dose{"op": "fsync", "add_ns": ms, "percent": 50.0}, observeFsyncs,
+		bothNodes,
+		faults.Dose{"op": "fsync", "add_ns": ms, "percent": 50.0},
+		observeFsyncs,
 	},
 	{
 		[]string{"disk.damage"},
-		bothNodes, faults.Dose{"how": "flip", "file": "text", "files": int64(1), "bits": int64(8)}, observeFile,
+		bothNodes,
+		faults.Dose{"how": "flip", "file": "text", "files": int64(1), "bits": int64(8)},
+		observeFile,
 	},
 	{[]string{"dns.error"}, bothNodes, faults.Dose{"percent": 50.0}, observeQueries},
 	{
 		[]string{"http.error", "http.delay", "http.lose_reply", "grpc.error", "grpc.delay", "grpc.lose_reply"},
-		linksToBoth, faults.Dose{"port": int64(appPort), "percent": 50.0}, observeRequests,
+		linksToBoth,
+		faults.Dose{"port": int64(appPort), "percent": 50.0},
+		observeRequests,
 	},
 	{[]string{"code.delay"}, bothNodes, faults.Dose{"function": "chdir", "add_ns": ms, "percent": 50.0}, observeCalls},
 	{[]string{"gc.pause"}, bothNodes, randomPauses, nil},

@@ -131,8 +131,13 @@ func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 
 func TestFewTrialsEstimateASmoothThresholdWhereverItLies(t *testing.T) {
 	for _, truth := range []simulatedCell{
-		{tolerated: 0.7}, {tolerated: 9}, {tolerated: 23}, {tolerated: 28}, {tolerated: 430},
-		{tolerated: 22, flatShare: 0.5}, {tolerated: 110, flatShare: 0.5},
+		{tolerated: 0.7},
+		{tolerated: 9},
+		{tolerated: 23},
+		{tolerated: 28},
+		{tolerated: 430},
+		{tolerated: 22, flatShare: 0.5},
+		{tolerated: 110, flatShare: 0.5},
 	} {
 		r, _ := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: truth}).search(t, 9, leaderDelay)
 		if got := r.Cells[0].Tolerated; got.Basis == BasisBracket || !isWithinFactor(got.Value, truth.tolerated, 1.03) {
