@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"math"
 	"os"
 	"path/filepath"
@@ -10,7 +11,9 @@ import (
 
 	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/campaign/profile"
+	"brownout/internal/campaign/sweep"
 	"brownout/internal/dev/needs"
+	"brownout/internal/stats"
 )
 
 func TestLiveProfileMeasuresTheCapacityAndResumesWithTrials(t *testing.T) {
@@ -26,15 +29,17 @@ func TestAccuracyProfileOfOneNodeFindsThatItsDiskMatters(t *testing.T) {
 func TestAccuracyProfileOfKVServerMatchesTheArithmetic(t *testing.T) {
 	needs.QuietHost(t)
 	needs.Host(t, needs.Root)
-	// The intensities in ms at which the p95 of half reads and half writes reaches 50 ms.
-	predicted := map[string]float64{
-		"delay": 50.0 / 2,   // A request waits for the leader's packet to a follower, and for that to the client.
-		"fsync": 50.0 / 1.9, // Nine of ten writes wait for at most 0.9 of the running fsync, and for their own.
-		"gc":    50 + 50,    // The slowest 5 % become due in the first 50 ms of each second's pause.
-	}
-	results, _ := runForJSON[profile.Results](t, t.TempDir(),
-		"profile", "--fault", "delay,fsync,gc", "--role", "leader", "--load", "500/s", "--for", "150s")
+	dir := t.TempDir()
+	results, _ := runForJSON[profile.Results](t, dir,
+		"profile", "--fault", "delay,fsync,gc", "--role", "leader", "--load", "500/s", "--for", "3m", "--out", "p")
 
+	// These are the intensities in ms at which the p95 of half reads and half writes reaches 50 ms.
+	room := 50 - healthyLatencyMillis(t, filepath.Join(dir, "p"))
+	predicted := map[string]float64{
+		"delay": room / 2,   // A request waits for the leader's packet to a follower, and for that to the client.
+		"fsync": room / 1.9, // Nine of ten writes wait for at most 0.9 of the running fsync, and for their own.
+		"gc":    room + 50,  // The slowest 5 % become due in the first 50 ms of each second's pause.
+	}
 	for name, want := range predicted {
 		cell, _ := results.Cell(profile.CellID{Fault: name, Role: profile.Leader})
 		got := cell.Tolerated
@@ -43,6 +48,23 @@ func TestAccuracyProfileOfKVServerMatchesTheArithmetic(t *testing.T) {
 			t.Errorf("%s: %+v, want an estimate within 15 %%", name, got)
 		}
 	}
+}
+
+// healthyLatencyMillis returns the median of the p95 latencies before the faults of a profile.
+func healthyLatencyMillis(t *testing.T, profileDir string) float64 {
+	trials, err := sweep.ReadTrials(profileDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var latencies []float64
+	for _, trial := range trials {
+		var observation profile.Observation
+		if json.Unmarshal(trial.Details, &observation) == nil && !trial.Control {
+			latencies = append(latencies, observation.Baseline.Metric/1e6)
+		}
+	}
+	return stats.Median(latencies)
 }
 
 func TestRecordedProfileIsShownMergedReportedAndCompared(t *testing.T) {
