@@ -94,7 +94,9 @@ func (p progress) trialDuration(hold time.Duration) time.Duration {
 func (p progress) isUnfinished(settings Settings) bool {
 	hasTime := p.hasTimeForTrial(settings, p.timeLimit)
 	return slices.ContainsFunc(p.wantedTrials(), func(t plannedTrial) bool {
-		return hasTime || t.urgency >= firstPointsUrgency
+		// The search of an older method did not want the same repeats.
+		wasWanted := settings.Method == CurrentMethod || t.urgency > doubtUrgency
+		return (hasTime && wasWanted) || t.urgency >= firstPointsUrgency
 	})
 }
 

@@ -104,3 +104,27 @@ func TestOnlyADefaultTimeLimitGivesEveryCellOfASlowStoreATrial(t *testing.T) {
 		}
 	}
 }
+
+func TestABusyHostDoesNotHoldUpTheTrialsAtAChosenRate(t *testing.T) {
+	options := defaultOptions()
+	options.Load = "200/s"
+	job, _, err := mustDesign(t, options).NextJob(nil, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	recorded := recordedTrial{latency: slowBetween(0, 0, 0), steal: 0.3}
+	files := fstest.MapFS{
+		run.PlanFile:    {Data: plan.Encode(job.Plan)},
+		run.EventsFile:  {Data: recorded.events(t)},
+		run.HistoryFile: {Data: recorded.history()},
+	}
+	baseline := run.Phase{Name: "baseline", End: int64(loadEnd), Ops: map[string]run.Ops{metric.AllOps: {Rate: 200}}}
+	trials, err := job.Measure(files, run.Result{Verdict: run.Pass, Phases: []run.Phase{baseline}}, nil, time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := strings.Fields(Settings{}.Line(trials[0])); strings.Join(got, " ") != "load 200/s is served" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -169,14 +169,15 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 
 	// A load tool's pace is measured in the baseline. A capacity search precedes it, and reports its own bound.
 	isDisturbed := interference.Distorts(finished.Interference.LostShare(span)) && !d.options.AllowBusyHost
-	if res.Load.MaxPerS == 0 && isDisturbed {
+	hasOwnPace := !d.basePlan.Load.Source().Adjustable
+	if hasOwnPace && isDisturbed {
 		trial.Excluded = cmp.Or(trial.Excluded, finished.Interference.Describe(span))
 	}
 
 	observation := observeRun(trial.Run, res)
 	aborts := float64(all.Aborts) / span.Seconds()
 	observation.Capacity = res.Load.MaxPerS
-	if !d.basePlan.Load.Source().Adjustable { // A load tool has only its own pace.
+	if hasOwnPace {
 		observation.Capacity = all.Rate + aborts
 	}
 	observation.CapacityClients = res.Load.CapacityClients

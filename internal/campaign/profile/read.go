@@ -98,7 +98,7 @@ func (r *Results) addShard(dir string, state sweep.State, trials []sweep.Trial) 
 		r.Cells[i].Plotted = r.placePoints(r.Cells[i], r.faultTrials)
 		r.trialRows = append(r.trialRows, newTrialRows(cell)...)
 	}
-	r.Unfinished = r.Unfinished || (settings.Method == CurrentMethod && p.isUnfinished(settings.Settings))
+	r.Unfinished = r.Unfinished || (settings.Method >= methodWithValues && p.isUnfinished(settings.Settings))
 	r.Trials += p.faultTrials
 	r.Duration += p.timeSpent
 	r.Findings = append(r.Findings, p.findings...)
