@@ -72,8 +72,9 @@ func TestNarrowXAxisHasTicksOnBothSidesOfItsValues(t *testing.T) {
 		want       []float64
 	}{
 		{[]float64{0.1, 3300}, false, []float64{0.1, 10, 5000}},
+		{[]float64{4, 3300}, false, []float64{2, 10, 100, 5000}},
 		{[]float64{20, 3300}, false, []float64{20, 100, 5000}},
-		{[]float64{0.1, 1000}, true, []float64{0.1, 10, 1000}},
+		{[]float64{0.1, 1000}, true, []float64{0.1, 1, 10, 1000}},
 		{[]float64{250, 800}, false, []float64{0, 400, 800}},
 	} {
 		x := newXAxis(tt.values, 0, minColumnWidth-panelGap, tt.isReversed)

@@ -10,7 +10,7 @@ import (
 // Distances between the labels of ticks, in px.
 const (
 	minLabelGap      = 4
-	maxLabelOverhang = panelGap/2 - minLabelGap/2 // beyond the ends of the axis
+	maxLabelOverhang = panelGap/2 - minLabelGap // beyond the ends of the axis
 )
 
 // newXAxis returns an axis that runs from a round value below all values to one above them, with room for the labels
@@ -66,9 +66,16 @@ func (a axis) valueAt(position float64) float64 {
 
 // labelledTicks returns the first and the last tick, and evenly spaced ones between them whose labels have room.
 func (a axis) labelledTicks(onlyIntegers bool) (chosen []float64) {
+	ends := []float64{a.first, a.last}
+	between := func(ticks []float64) []float64 {
+		return slices.DeleteFunc(ticks, func(v float64) bool {
+			return a.isCrowded([]float64{a.first, v}) || a.isCrowded([]float64{v, a.last})
+		})
+	}
+
 	inner := a.ticks()
 	if a.isLog && a.isCrowded(inner) {
-		inner = a.multiplesOfDecades(1)
+		inner = between(a.multiplesOfDecades(1))
 	}
 	for all, stride := inner, 2; a.isCrowded(inner); stride++ {
 		inner = nil
@@ -77,12 +84,7 @@ func (a axis) labelledTicks(onlyIntegers bool) (chosen []float64) {
 		}
 	}
 
-	for _, v := range append([]float64{a.first, a.last}, inner...) {
-		overlaps := func(other float64) bool { return a.isCrowded([]float64{v, other}) }
-		if !slices.ContainsFunc(chosen, overlaps) && (!onlyIntegers || v == math.Trunc(v)) {
-			chosen = append(chosen, v)
-		}
-	}
+	chosen = slices.DeleteFunc(append(ends, between(inner)...), func(v float64) bool { return onlyIntegers && v != math.Trunc(v) })
 	slices.Sort(chosen)
 	return chosen
 }
