@@ -111,6 +111,10 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 	l.collapse = locate(c.collapseSamples(trials), false)
 	l.rescuedBy = mainRescue(trials, l.tolerated)
 	l.rescue = locate(samplesOf(l.isRescue), true)
+	if l.rescuedBy == ByFailover && l.rescue.state == Found {
+		// The old leader often wins the election, so the trials without a failover do not show that none can happen.
+		l.rescue.low = stepBeforeAnyEffect(samplesOf(l.isRescue))
+	}
 	if l.rescuedBy != ByFailover && !c.wasRescuedAtStrongest(l) { // Good service near the limit was then chance.
 		l.rescue = locate(samplesOf(func(*cellTrial) bool { return false }), true)
 	}

@@ -369,3 +369,17 @@ func TestADisturbedTrialNearTheLimitIsRepeatedAndThenIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestTheBracketOfAFailoverBeginsBeforeTheMildestOne(t *testing.T) {
+	cell := &cellState{method: CurrentMethod, scale: make(Scale, 6)}
+	for _, s := range parseSamples("- -- +- -- ++ +") {
+		trial := &cellTrial{step: s.step, Observation: Observation{OverLimit: true, Goodput: 1}}
+		if s.hasEffect {
+			trial.RescuedBy = ByFailover
+		}
+		cell.trials = append(cell.trials, trial)
+	}
+	if got := cell.locateThresholds().rescue; got.low != 1 || got.high != 4 {
+		t.Errorf("the rescue is %+v", got)
+	}
+}

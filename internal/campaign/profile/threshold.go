@@ -131,3 +131,11 @@ func bracket(counts []stepCount, first int) location {
 	l.low = counts[low].step
 	return l
 }
+
+// stepBeforeAnyEffect returns the last tested step before the mildest trial with the effect, or else the step of that
+// trial. There must be such a trial.
+func stepBeforeAnyEffect(samples []sample) int {
+	counts := countByStep(samples)
+	first := slices.IndexFunc(counts, func(c stepCount) bool { return c.with > 0 })
+	return counts[max(first-1, 0)].step
+}
