@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"runtime"
+	"runtime/metrics"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -68,10 +69,12 @@ const maxIdleNaps = 100
 
 // stopTheWorld is one attempt of [causeGCPause].
 func stopTheWorld(d time.Duration) (time.Duration, error) {
-	// Finish any garbage collection first. A collection in progress would wait for the blocked P in one of its
-	// concurrent phases, without stopping the world. Collecting now also leaves too little garbage to trigger another
-	// collection.
-	runtime.GC()
+	// A collection in progress would wait for the blocked P in one of its concurrent phases, without stopping the
+	// world. So finish it first, but only then: requests wait for that collection too, on top of the pause.
+	if readHeapSizes().isCollectionDue() {
+		runtime.GC()
+	}
+
 	var held atomic.Bool
 	var until atomic.Int64 // end of the pause in ns of CLOCK_MONOTONIC; 0 until the collection starts
 	ended := make(chan int64, 1)
@@ -118,4 +121,35 @@ func stopTheWorld(d time.Duration) (time.Duration, error) {
 	}
 	runtime.GC()
 	return time.Duration(<-ended - start), nil
+}
+
+// heapSizes holds the sizes in bytes from which the runtime decides when to collect.
+type heapSizes struct {
+	live    float64 // what the last collection marked
+	objects float64 // the current objects, including dead ones that are not yet swept
+	goal    float64 // the size at which the next collection should end
+}
+
+func readHeapSizes() heapSizes {
+	samples := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/gc/heap/goal:bytes"},
+	}
+	metrics.Read(samples)
+	return heapSizes{
+		live:    float64(samples[0].Value.Uint64()),
+		objects: float64(samples[1].Value.Uint64()),
+		goal:    float64(samples[2].Value.Uint64()),
+	}
+}
+
+// isCollectionDue reports whether a collection may be in progress or about to start.
+func (h heapSizes) isCollectionDue() bool {
+	const (
+		minTriggerShare = 0.7     // The runtime starts none before the heap has grown this far towards its goal.
+		uncountedBytes  = 1 << 20 // The metrics lack the objects in the spans that the Ps are still filling.
+	)
+	earliestTrigger := h.live + minTriggerShare*(h.goal-h.live)
+	return h.objects+uncountedBytes >= earliestTrigger
 }

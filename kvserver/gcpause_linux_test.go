@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,12 +19,20 @@ import (
 func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 	const requested, childEnv = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
 	if os.Getenv(childEnv) != "" {
+		debug.SetGCPercent(-1) // No collection is due.
 		procs := runtime.GOMAXPROCS(0)
 		for range 2 {
 			if took, err := causeGCPause(requested); err != nil || took < requested {
 				t.Errorf("stopped for %v, %v; want %v or more", took, err, requested)
 			}
 		}
+
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		if stats.NumForcedGC != 2 {
+			t.Errorf("two pauses took %d collections", stats.NumForcedGC)
+		}
+
 		for runtime.GOMAXPROCS(0) != procs { // The parent's timeout ends a wait in vain.
 			time.Sleep(time.Millisecond)
 		}
@@ -59,4 +68,20 @@ func TestPauseEndsAlthoughSomethingElseStopsTheWorld(t *testing.T) {
 	}
 	done.Store(true)
 	other.Wait()
+}
+
+func TestCollectionIsDueNearTheEarliestTrigger(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		heap heapSizes
+		want bool
+	}{
+		{"just below", heapSizes{live: 10e6, objects: 15.9e6, goal: 20e6}, false},
+		{"just above", heapSizes{live: 10e6, objects: 16e6, goal: 20e6}, true},
+		{"GOGC=1", heapSizes{live: 10e6, objects: 10e6, goal: 10.1e6}, true},
+	} {
+		if got := tt.heap.isCollectionDue(); got != tt.want {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
+		}
+	}
 }
