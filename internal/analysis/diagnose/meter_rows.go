@@ -124,11 +124,23 @@ func (a *timeBreakdown) originOf(rows []*row, base *timeBreakdown) *row {
 	})
 
 	origin.onAllNodes = len(similar) > 1 && len(similar) == len(a.nodeNames)
+	origin.stallsQuorum = slices.Contains(stalls, origin.state) && a.coverAllFollowers(rows)
 	if origin.state == run.OnLink && origin.peer == "" && a.nodes[origin.node].requestShare == 0 {
 		origin.peer = a.leader
 	}
 	a.attributeToHost(origin, base)
 	return origin
+}
+
+// coverAllFollowers reports whether there are several followers, and one of the rows stands out at each of them.
+func (a *timeBreakdown) coverAllFollowers(rows []*row) bool {
+	followers := 0
+	for _, node := range a.nodes {
+		followers += btoi(node.role == roleFollower)
+	}
+
+	atFollowers := rowsWhere(rows, func(r *row) bool { return r.standsOut && a.nodes[r.node].role == roleFollower })
+	return followers > 1 && len(atFollowers) == followers
 }
 
 // fit returns copies of the rows, with the part of one class's added latency that each accounts for. The replication
@@ -150,7 +162,7 @@ func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
 			links = append(links, r)
 		case isServing && (fits || hitsFew):
 			needed = append(needed, r)
-		case r.ownNS <= reachOfSameTime*added:
+		case r.ownNS <= reachOfSameTime*added, r.stallsQuorum:
 			replicas = append(replicas, r)
 		default:
 			bypassed = append(bypassed, r)

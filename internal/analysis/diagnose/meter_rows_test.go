@@ -91,3 +91,26 @@ func TestAccountDescribesReadsOnlyIfTheyLostMuchMoreTime(t *testing.T) {
 		assertEqual(t, "kind of request", d.Accounts[0].Of, want)
 	}
 }
+
+// Pauses at independent times delay requests only while they overlap, which is far less than each node's own wait.
+func TestRequestsCannotBypassPausesOfAllFollowers(t *testing.T) {
+	const gcPauses = "GC pause time"
+	for _, tt := range []struct {
+		name, meter string
+		waits       map[string]float64
+		want        string
+	}{
+		{"both followers pause", gcPauses, map[string]float64{"n2": 40e6, "n3": 30e6}, "gc 10"},
+		{"one has only its usual pauses", gcPauses, map[string]float64{"n2": 40e6, "n3": 1e3}, "gc 1"},
+		{"a steady wait would delay every request", fsyncCallMeter, map[string]float64{"n2": 40e6, "n3": 30e6}, "disk 1"},
+	} {
+		measured := measurementsByMeter{}
+		for node, wait := range tt.waits {
+			measured[[2]string{node, tt.meter}] = waitMeasurement(wait)
+		}
+		now := clusterBreakdown(11e6, measured)
+
+		rows := now.fit(now.addedWaits(clusterBreakdown(1e6, nil)), 10e6, 1e6)
+		assertEqual(t, tt.name, formatRows(rows), tt.want)
+	}
+}

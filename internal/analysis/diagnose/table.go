@@ -31,6 +31,7 @@ type row struct {
 	isIndirect     bool // the state is a guess, or is a wait that also grows when another state delays the node
 	isShared       bool // the wait is for a resource that other programs on the host took
 	isAtCallee     bool // the tracer measured the time at a node that only other nodes call
+	stallsQuorum   bool // every follower has this stall, so requests wait whenever the stalls overlap
 	onAllNodes     bool
 	lacksBandwidth bool
 	loadsHost      bool    // the state, such as memory reclaim, also takes the host's CPUs and disk
