@@ -262,7 +262,7 @@ func judgeHeal(nodes []healSample) (fault.Reading, fault.Answer, error) {
 		switch {
 		case s.HasTwin:
 			summary = "another fault still delays the function"
-		case s.After.Held > 0 || s.After.Calls > s.Before.Calls:
+		case s.After.IsActive || s.After.Held > 0 || s.After.Calls > s.Before.Calls:
 			f.Mismatch("%s still stops at the function", s.Node)
 		case s.After.StaysAttached:
 			summary = "no call is held; the tracer stays attached for another fault"

@@ -135,6 +135,7 @@ func TestHealNeedsReleasedCallsAndNoTracer(t *testing.T) {
 		"has detached":        {healSample{}, evidencetest.Yes},
 		"still stops":         {healSample{After: tracer.Stats{Held: 1}}, evidencetest.No},
 		"stops at the":        {healSample{After: tracer.Stats{Calls: 1}}, evidencetest.No},
+		"at the function":     {healSample{After: tracer.Stats{IsActive: true, StaysAttached: true}}, evidencetest.No},
 		"still traced":        {healSample{TracedThreads: 1}, evidencetest.No},
 		"stays attached":      {healSample{TracedThreads: 1, After: tracer.Stats{StaysAttached: true}}, evidencetest.Yes},
 		"another fault still": {healSample{HasTwin: true, After: tracer.Stats{Calls: 1}}, evidencetest.Yes},

@@ -44,6 +44,7 @@ type Stats struct {
 	// StopCost is the median time that a breakpoint adds to a call that is not delayed.
 	StopCost time.Duration
 	Problem  string // why a breakpoint could not be set, or ""
+	IsActive bool   // whether a delay with this counter is active
 	// StaysAttached is true while any delay is active, and after a clock skew.
 	StaysAttached bool
 }

@@ -230,9 +230,13 @@ func TestClockSkewAndDelayShareTheTracer(t *testing.T) {
 	p.do(Request{Skew: &skew})
 	p.checkTime(skew, "now")
 
+	wasActive := p.stats("leafFunction").IsActive
 	p.set()
 	p.joinRound()
 	p.checkTime(skew, "now")
+	if isActive := p.stats("leafFunction").IsActive; !wasActive || isActive {
+		t.Errorf("the delay is active: %v before its heal, and %v after it", wasActive, isActive)
+	}
 }
 
 func TestExternalDelayFollowsThreadsForksAndLibraries(t *testing.T) {

@@ -146,6 +146,7 @@ func (t *server) readStats(counter string) Stats {
 	stats := t.counterOf(counter).Stats
 	stats.Recent = slices.Concat(stats.Recent, inProgress[:min(len(inProgress), maxRecentHits)])
 	stats.Held = len(inProgress)
+	stats.IsActive = slices.ContainsFunc(t.delays, func(d *activeDelay) bool { return d.Counter == counter })
 	stats.StaysAttached = t.staysAttached()
 	stats.StopCost = t.stopCost.median
 	stats.Problem = t.breakpointProblem
