@@ -43,7 +43,6 @@ func TestAccuracyPacketLossAgreesWithPing(t *testing.T) {
 	})
 }
 
-// The probes of the meter may take 2 % of the bandwidth.
 func TestAccuracyBandwidthLimitAgreesWithIperf(t *testing.T) {
 	const payloadShare = 1448.0 / 1514
 	b := startNetToolBench(t, "iperf3")
@@ -113,7 +112,9 @@ func startNetToolBench(t *testing.T, programs ...string) netToolBench {
 
 	c := startCluster(t, 1)
 	node := c.Nodes()[0]
-	return netToolBench{faults.NewBench(faults.Bed{Cluster: c}), node, node.IP4().String()}
+	bench := faults.NewBench(faults.Bed{Cluster: c})
+	bench.Played = true // A calibration has other meters than a run.
+	return netToolBench{bench, node, node.IP4().String()}
 }
 
 // forEachCase calls check for each provider of a kind of fault, with 1 and with 16 operations in flight.
