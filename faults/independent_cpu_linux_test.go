@@ -29,13 +29,27 @@ func (b busyShellTarget) Command(*cluster.Node) cluster.Command {
 	return cluster.Command{Argv: []string{"/bin/sh", "-c", strings.Repeat("while :; do :; done & ", b.loops) + "wait"}}
 }
 
+// startBusyNode returns a cluster of one node once its shell has started all loops.
+func startBusyNode(t *testing.T, loops int) *cluster.Cluster {
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = busyShellTarget{loops: loops} })
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(10 * time.Millisecond) {
+		pids, err := c.Nodes()[0].Pids()
+		if len(pids) > loops {
+			return c
+		}
+		if err != nil || time.Now().After(deadline) {
+			t.Fatalf("the node has the processes %v, want a shell and %d loops: %v", pids, loops, err)
+		}
+	}
+}
+
 // The program itself must get the CPU time that the fault leaves it. A probe in its cgroup would take a part.
 func TestAccuracyCPUFaultsAgreeWithTheKernelsAccounting(t *testing.T) {
 	needs.QuietHost(t)
 	needs.Host(t, needsTwoCPUs)
 	for _, loops := range []int{1, 16} {
 		t.Run(fmt.Sprint(loops, " busy"), func(t *testing.T) {
-			c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = busyShellTarget{loops: loops} })
+			c := startBusyNode(t, loops)
 			for _, tt := range []cpuFaultCase{
 				{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 30.0}, 30, 30},
 				{"cpu.quota", "freezer2", faults.Dose{"percent": 30.0}, 30, 30},
@@ -52,7 +66,7 @@ func TestAccuracyCPUFaultsAgreeWithTheKernelsAccounting(t *testing.T) {
 func TestAccuracyCPUStealLeavesItsShareOfEveryCPU(t *testing.T) {
 	needs.QuietHost(t)
 	cpus := runtime.NumCPU()
-	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = busyShellTarget{loops: 2 * cpus} })
+	c := startBusyNode(t, 2*cpus)
 	for _, percent := range []float64{5, 40} {
 		left := (100 - percent) * float64(cpus)
 		cpuFaultCase{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": percent}, left, percent}.check(t, c)
