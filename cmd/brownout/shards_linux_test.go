@@ -21,7 +21,7 @@ workload:
   timeout: 1s
 timeline:
   warmup: 500ms
-  baseline: 2s
+  baseline: 4s # If it is unsteady, each third needs enough requests of one shard.
   faults:
     - {at: 0s, for: 2s, disk.delay: {on: leader of shard 1, op: fsync, add: 40ms}}
     - {at: 3s, process.kill: {on: leader of key k7, restart: 500ms}}
