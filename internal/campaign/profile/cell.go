@@ -38,10 +38,11 @@ func (c *cellState) trialsAt(step int) []*cellTrial {
 	return slices.DeleteFunc(c.validTrials(), func(t *cellTrial) bool { return t.step != step })
 }
 
-// calmestTrialsAt returns the valid trials at a step that no busy host disturbed, or else all of them.
-func (c *cellState) calmestTrialsAt(step int) []*cellTrial {
-	if calm := slices.DeleteFunc(c.trialsAt(step), func(t *cellTrial) bool { return t.IsDisturbed }); len(calm) > 0 {
-		return calm
+// leastDisturbedTrialsAt returns the valid trials at a step that no busy host disturbed, or else all of them.
+func (c *cellState) leastDisturbedTrialsAt(step int) []*cellTrial {
+	undisturbed := slices.DeleteFunc(c.trialsAt(step), func(t *cellTrial) bool { return t.IsDisturbed })
+	if len(undisturbed) > 0 {
+		return undisturbed
 	}
 	return c.trialsAt(step)
 }
@@ -103,7 +104,7 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 
 	var overLimit []sample
 	for _, step := range c.testedSteps() {
-		for _, t := range c.calmestTrialsAt(step) {
+		for _, t := range c.leastDisturbedTrialsAt(step) {
 			overLimit = append(overLimit, sample{step, t.OverLimit})
 		}
 	}

@@ -34,10 +34,10 @@ func (f Fault) severity(intensity float64) float64 {
 	return intensity
 }
 
-// latencyRatios returns the latencies of a step's calmest trials as multiples of the limit. It returns none if the
-// limit is not on a latency, or if one of them is only a bound.
+// latencyRatios returns the latencies of a step's least disturbed trials as multiples of the limit. It returns none
+// if the limit is not on a latency, or if one of them is only a bound.
 func (c *cellState) latencyRatios(step int) (ratios []float64) {
-	for _, t := range c.calmestTrialsAt(step) {
+	for _, t := range c.leastDisturbedTrialsAt(step) {
 		isExact := t.Metric > 0 && t.Limit > 0 && !t.Values[c.limitMetric.Query.String()].IsOnlyBound()
 		if !c.limitMetric.IsLatency() || !isExact {
 			return nil
@@ -53,28 +53,42 @@ func (c *cellState) estimateTolerated(t Threshold, l location) Threshold {
 		return t
 	}
 
-	// The points next to the bracket show the slope, and how much repeated trials differ.
-	const neighbourSteps = 2
-	var curve []sweep.Sample
-	for step := max(l.low-neighbourSteps, 0); step <= min(l.high+neighbourSteps, len(c.scale)-1); step++ {
-		if ratios := c.latencyRatios(step); ratios != nil {
-			curve = append(curve, sweep.Sample{Dose: c.fault.severity(c.scale[step]), Values: ratios})
-		}
-	}
-	crossing, isSmooth := sweep.FitCrossing(curve, 1)
-	value := c.fault.severity(crossing.Dose)
-	if !isSmooth || value < t.Low || value > t.High {
+	crossing, isSmooth := c.fitLatencies(l)
+	if !isSmooth {
 		return t
 	}
 
+	// If the latency at one end is right at the limit, the line may meet the limit a little outside the bracket.
+	value := min(max(c.fault.severity(crossing.Dose), t.Low), t.High)
 	t.Basis = BasisInterpolation
 	t.Value = roundIntensity(value)
 	if c.countValid(l.low, l.high) >= minTrialsForFit && crossing.WithinTestedRange {
-		ends := []float64{c.fault.severity(crossing.Low), c.fault.severity(crossing.High)}
+		ends := []float64{value, c.fault.severity(crossing.Low), c.fault.severity(crossing.High)}
 		t.Basis = BasisFit
 		t.Low, t.High = roundIntensity(slices.Min(ends)), roundIntensity(slices.Max(ends))
 	}
 	return t
+}
+
+// fitLatencies returns the severity at which a line through the latencies around a bracket meets the limit.
+func (c *cellState) fitLatencies(l location) (_ sweep.Crossing, isSmooth bool) {
+	// The points next to the bracket show the slope, and how much repeated trials differ.
+	const neighbourSteps = 2
+	// The fit takes a doubled latency for a jump. But a percentile rises only once enough requests meet the fault, so
+	// it can double in one step and still lie on a line. Adding the limit to both sides allows that rise.
+	const limit, offset = 1.0, 1.0
+
+	var curve []sweep.Sample
+	for step := max(l.low-neighbourSteps, 0); step <= min(l.high+neighbourSteps, len(c.scale)-1); step++ {
+		sample := sweep.Sample{Dose: c.fault.severity(c.scale[step])}
+		for _, ratio := range c.latencyRatios(step) {
+			sample.Values = append(sample.Values, ratio+offset)
+		}
+		if sample.Values != nil {
+			curve = append(curve, sample)
+		}
+	}
+	return sweep.FitCrossing(curve, limit+offset)
 }
 
 // predictTolerated returns the position at which the latency would meet the limit, if what the fault adds to it grew in

@@ -28,7 +28,7 @@ const (
 const (
 	firstTrialUrgency  = 100
 	firstPointsUrgency = 90 // without such a trial, a harmful cell has no curve
-	calmTrialUrgency   = 25 // a prediction from a disturbed trial would miss
+	disturbedUrgency   = 25 // a prediction from a disturbed trial would miss
 	predictionUrgency  = 20 // such a trial is likely to give an estimate at once
 	doubtUrgency       = 4.5
 	shapeUrgency       = 3 // fills a gap in the curve
@@ -88,7 +88,7 @@ func (c *cellState) wishes() []wish {
 	}
 
 	wishes := []wish{
-		c.wishForCalmTrial(l.tolerated),
+		c.wishToRepeatDisturbed(l.tolerated),
 		c.wishForShape(l.tolerated),
 		c.wishToRepeat(c.testedSteps(), pointRepeatUrgency),
 	}
@@ -118,15 +118,15 @@ func (c *cellState) wishToSettle(l location) wish {
 	return wish{}
 }
 
-// wishForCalmTrial repeats the only trial next to the tolerated intensity, if a busy host may have moved its latency
-// across the limit or towards it.
-func (c *cellState) wishForCalmTrial(l location) wish {
+// wishToRepeatDisturbed repeats the only trial next to the tolerated intensity, if a busy host may have moved its
+// latency across the limit or towards it.
+func (c *cellState) wishToRepeatDisturbed(l location) wish {
 	const maxRatioToLimit = 2
 	for _, step := range []int{l.at, l.before} {
 		ratios := c.latencyRatios(step)
 		isNearLimit := len(ratios) == 1 && max(ratios[0], 1/ratios[0]) < maxRatioToLimit
 		if isNearLimit && c.countValid(step, step) == 1 && c.trialsAt(step)[0].IsDisturbed && c.isVerifiable(step) {
-			return wish{step, calmTrialUrgency}
+			return wish{step, disturbedUrgency}
 		}
 	}
 	return wish{}

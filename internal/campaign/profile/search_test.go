@@ -138,6 +138,7 @@ func TestFewTrialsEstimateASmoothThresholdWhereverItLies(t *testing.T) {
 		{tolerated: 430},
 		{tolerated: 22, flatShare: 0.5},
 		{tolerated: 110, flatShare: 0.5},
+		{tolerated: 97, flatShare: 0.7}, // The latency more than doubles from 80 to 100.
 	} {
 		r, _ := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: truth}).search(t, 9, leaderDelay)
 		if got := r.Cells[0].Tolerated; got.Basis == BasisBracket || !isWithinFactor(got.Value, truth.tolerated, 1.03) {
