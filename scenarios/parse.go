@@ -334,7 +334,7 @@ func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 		return s, errs
 	}
 	_, mentionsRetries := d.Spans["workload.retries"]
-	unused := s.Workload.findUnusedFields(mentionsRetries)
+	unused := s.Workload.findUnusedFields(s.Timeline, mentionsRetries)
 	s.Workload = s.Workload.withoutClientFields()
 
 	full := s.withDefaults()

@@ -42,7 +42,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	if errs != nil {
 		return nil, errs
 	}
-	unused := full.Workload.findUnusedFields(false)
+	unused := full.Workload.findUnusedFields(full.Timeline, false)
 	full.Workload = full.Workload.withoutClientFields()
 	full = full.withDefaults()
 

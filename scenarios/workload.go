@@ -65,7 +65,15 @@ type Offer struct {
 
 	Jitter      float64 `json:",omitempty"` // percent by which each retry's backoff varies, up or down
 	RetryBudget float64 `json:",omitempty"` // limit for retries, in percent of the operations; 0 for no limit
+
+	Arrivals string `json:",omitempty"` // [PoissonArrivals], which is the default, or [StratifiedArrivals]
 }
+
+// Values of [Offer.Arrivals].
+const (
+	PoissonArrivals    = "poisson"
+	StratifiedArrivals = "stratified"
+)
 
 // workloadSpec returns the spec that decodes a scenario's workload field into w.
 func workloadSpec(w *Workload) *spec.Spec {
@@ -196,6 +204,10 @@ func offeredLoadSpec(l *Offer) *spec.Spec {
 				}
 				return r, err
 			})),
+		spec.Optional("arrivals", spec.Text("when the requests of a steady open loop are due. The default is "+
+			"`poisson`, but a profile uses `stratified`. That puts exactly ten requests at random times into each "+
+			"ten mean gaps, so short runs repeat better. Near saturation, its queues are shorter",
+			StratifiedArrivals, &l.Arrivals, PoissonArrivals, StratifiedArrivals)),
 		spec.Optional("clients", spec.Int("the number of clients, each of which has one request in flight at a time. "+
 			"A number that you set is fixed. By default, a closed loop has 16 clients. An open loop starts with at "+
 			"least 16, and adds more when all are busy, until the store accepts no more connections. It can "+
@@ -306,6 +318,9 @@ func (w *Workload) validate() (out []spec.Problem) {
 	if w.Retries < 0 || w.Retries > maxRetries {
 		add("retries", "%d retries is out of range (0 to %d)", w.Retries, maxRetries)
 	}
+	if !slices.Contains([]string{"", PoissonArrivals, StratifiedArrivals}, l.Arrivals) {
+		add("load.arrivals", "%q is not poisson or stratified", l.Arrivals)
+	}
 	if !(l.Jitter >= 0 && l.Jitter <= 100) {
 		add("load.jitter", "%s is out of range (0%% to 100%%)", quantity.Percent(l.Jitter))
 	}
@@ -323,7 +338,7 @@ func (w *Workload) validate() (out []spec.Problem) {
 //
 // mentionsRetries is true if the file has workload.retries. A sweep or an override turns retries off with retries: 0,
 // and has to keep their settings, so these get no warning then.
-func (w Workload) findUnusedFields(mentionsRetries bool) (out []spec.Problem) {
+func (w Workload) findUnusedFields(timeline Timeline, mentionsRetries bool) (out []spec.Problem) {
 	add := func(field, why, hint string) {
 		p := spec.Problem{Path: "workload." + field, Msg: field + " " + why, Hint: hint, Code: UnusedField}
 		out = append(out, p)
@@ -346,6 +361,10 @@ func (w Workload) findUnusedFields(mentionsRetries bool) (out []spec.Problem) {
 		return out
 	}
 
+	if w.Load.Arrivals != "" && !w.hasSteadyRate(timeline) {
+		add("load.arrivals", "has no effect in a closed loop or with timeline.load", hint)
+	}
+
 	if w.Retries > 0 || mentionsRetries {
 		return out
 	}
@@ -362,6 +381,11 @@ func (w Workload) findUnusedFields(mentionsRetries bool) (out []spec.Problem) {
 		}
 	}
 	return out
+}
+
+// hasSteadyRate reports whether the load is an open loop that the timeline does not change.
+func (w Workload) hasSteadyRate(timeline Timeline) bool {
+	return !w.Load.Closed && len(timeline.Load) == 0
 }
 
 // withoutClientFields clears the fields of the built-in clients if a load tool replaces these, so that the fields
@@ -389,6 +413,7 @@ func (s *Scenario) planLoad() plan.Load {
 		Jitter: w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
 	}
 	l.Zipf, l.Hot = w.Keys.distributionParams()
+	l.Stratified = w.Load.Arrivals == StratifiedArrivals && w.hasSteadyRate(s.Timeline)
 	l.HTTP = w.planHTTPLoad()
 	l.NoCanaries = w.NoCanaries && keyValueLoad(&w) == ""
 	choseEndpoints := !w.DefaultEndpoints || w.Endpoints != selector.Leader

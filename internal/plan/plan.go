@@ -332,6 +332,9 @@ type Load struct {
 	Jitter      float64 `json:"jitter,omitempty"`       // fraction by which each backoff varies at random, up or down
 	RetryBudget float64 `json:"retry_budget,omitempty"` // ratio of allowed retries to operations; 0 means no limit
 
+	// Stratified replaces the Poisson arrivals of a steady open loop; see [ArrivalsPerStratum].
+	Stratified bool `json:"stratified,omitempty"`
+
 	// Keepalive is the TCP keepalive interval of the built-in clients: 0 for the default, negative for none.
 	Keepalive time.Duration `json:"keepalive_ns,omitempty"`
 
@@ -364,6 +367,9 @@ type Load struct {
 	// Settings holds the workload-specific settings, with defaults filled in.
 	Settings map[string]string `json:"settings,omitempty"`
 }
+
+// ArrivalsPerStratum is how many requests of a stratified load are due, at random times, within as many mean gaps.
+const ArrivalsPerStratum = 10
 
 // PoolSize returns the maximum number of clients that the load can have.
 func (l Load) PoolSize() int { return max(l.Clients, l.MaxClients) }

@@ -79,18 +79,16 @@ func ValidateLoad(l plan.Load) error {
 	return errors.Join(errs...)
 }
 
-// A Stream is the endless sequence of a load's operations, a pure function of the load and the seed. Arrivals are a
-// Poisson process, like independent outside requests; see [arrivalShaper] for a load that changes over time.
+// A Stream is the endless sequence of a load's operations, a pure function of the load and the seed. Their times come
+// from an [arrivalProcess], or from an [arrivalShaper] if the load changes over time.
 //
 // Random values come from this package's own helpers over [rand/v2.PCG.Uint64], and logarithms avoid fused operations,
 // so the bytes of a plan depend on neither the Go release nor the processor.
 type Stream struct {
-	load     plan.Load
-	workload catalog.Workload
-	lastOpID int64
-	// arrivalTime is the time of the latest arrival. Its unit is 1e-9 of the mean gap between arrivals, which is enough
-	// for 9e9 operations.
-	arrivalTime          int64
+	load                 plan.Load
+	workload             catalog.Workload
+	lastOpID             int64
+	nextArrival          arrivalProcess
 	space                keySpace
 	zipf                 map[float64][]float64 // cumulative weights of the keys, unnormalized, by exponent
 	shaper               *arrivalShaper        // nil if the load does not change over time
@@ -121,6 +119,7 @@ func NewStream(l plan.Load, runSeed uint64) *Stream {
 		keyRand:     seed.Stream(runSeed, "keys"),
 		mixRand:     seed.Stream(runSeed, "mix"),
 	}
+	s.nextArrival = newArrivalProcess(l, s.arrivalRand)
 	s.workload, _ = catalog.ForLoad(l) // checked above
 	if s.workload.NewMultiKeyBuilder != nil {
 		s.buildMultiKeyRequest = s.workload.NewMultiKeyBuilder(l, seed.Stream(runSeed, "steps"))
@@ -168,7 +167,7 @@ func (s *Stream) Next() plan.Row {
 			row.Due = float64(adjustedDueTime(time.Duration(row.Due), s.load))
 		}
 	default:
-		row.Due = float64(s.nextArrival()) / 1e9
+		row.Due = float64(s.nextArrival()) / meanGap
 	}
 	return row
 }
@@ -198,13 +197,6 @@ func (s *Stream) drawRow(mix []plan.Share, space keySpace) plan.Row {
 func (s *Stream) buildRow(id int64, kind, key string) plan.Row {
 	req := s.workload.BuildRequest(id, history.Kind(kind), key)
 	return plan.Row{Op: id, Kind: kind, Key: key, Value: req.Value, Data: string(req.Data)}
-}
-
-// nextArrival draws an exponentially distributed gap and returns the time of the next arrival, in units of 1e-9 of the
-// mean gap.
-func (s *Stream) nextArrival() int64 {
-	s.arrivalTime += int64(math.Round(float64(-1e9 * portableLog(randUnit(s.arrivalRand)))))
-	return s.arrivalTime
 }
 
 func (s *Stream) drawKind(mix []plan.Share) string {

@@ -343,7 +343,10 @@ func (d *Design) load(load, timeline string, expectations ...string) (*scenarios
 // openLoad returns the scenario's load at the given rate, in YAML.
 func (d *Design) openLoad(rate quantity.Rate) string {
 	offer := d.Scenario.Workload.Load
-	fields := []string{"rate: " + rate.String()}
+	// In a short trial, the number of Poisson arrivals during one stall would move the p95 by tens of milliseconds.
+	arrivals := cmp.Or(offer.Arrivals, scenarios.StratifiedArrivals)
+
+	fields := []string{"rate: " + rate.String(), "arrivals: " + arrivals}
 	if d.fixedClients > 0 {
 		fields = append(fields, fmt.Sprint("clients: ", d.fixedClients))
 	}

@@ -95,7 +95,7 @@ func (p progress) isUnfinished(settings Settings) bool {
 	hasTime := p.hasTimeForTrial(settings, p.timeLimit)
 	return slices.ContainsFunc(p.wantedTrials(), func(t plannedTrial) bool {
 		// The search of an older method did not want the same repeats.
-		wasWanted := settings.Method == CurrentMethod || t.urgency > doubtUrgency
+		wasWanted := settings.HasFreshClusters() || t.urgency > doubtUrgency
 		return (hasTime && wasWanted) || t.urgency >= firstPointsUrgency
 	})
 }

@@ -92,6 +92,19 @@ func TestEachClusterGetsItsKeysUnlessThatIsSlowOrUnwanted(t *testing.T) {
 	}
 }
 
+func TestArrivalsAreStratifiedUnlessTheScenarioAsksForPoisson(t *testing.T) {
+	for override, want := range map[string]bool{
+		"seed=1":                         true,
+		"workload.load=closed":           true,
+		"workload.load.arrivals=poisson": false,
+	} {
+		job, _, err := mustDesign(t, defaultOptions(override)).NextJob(nil, "test")
+		if err != nil || job.Plan.Load.Stratified != want {
+			t.Errorf("%s: want stratified %v; error %v", override, want, err)
+		}
+	}
+}
+
 func TestOnlyADefaultTimeLimitGivesEveryCellOfASlowStoreATrial(t *testing.T) {
 	for limit, want := range map[time.Duration]bool{0: true, QuickTimeLimit: false} {
 		options := defaultOptions()

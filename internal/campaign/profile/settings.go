@@ -73,8 +73,8 @@ type Settings struct {
 
 // CurrentMethod is the [Settings.Method] of new profiles. Method 0 took the throughput of 16 clients as the capacity,
 // and had a small pool of clients. Method 1 recorded no downtime, and excluded some trials by their outcome. Up to
-// method 2, trials shared a cluster.
-const CurrentMethod = 3
+// method 2, trials shared a cluster. Up to method 3, their requests arrived as a Poisson process.
+const CurrentMethod = 4
 
 // methodWithValues is the first method whose trials store the values of the figure.
 const methodWithValues = 2

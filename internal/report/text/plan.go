@@ -161,6 +161,9 @@ func describePlanLoad(l plan.Load) []string {
 	case l.OfMax > 0:
 		rate = "open loop at " + quantity.ThreeDigits(100*l.OfMax) + "% of the measured maximum"
 	}
+	if l.Stratified {
+		rate += " with stratified arrivals"
+	}
 	var mix []string
 	for _, s := range l.Mix {
 		mix = append(mix, s.Kind+" "+quantity.ThreeDigits(100*s.P)+"%")

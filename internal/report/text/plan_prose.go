@@ -65,6 +65,10 @@ func LoadSentences(p *plan.Plan) string {
 	if len(p.Load.Entries) > 0 {
 		arrivals = "at uniformly random times"
 	}
+	if p.Load.Stratified {
+		arrivals = fmt.Sprintf("at uniformly random times, exactly %[1]d within each %[1]d mean gaps",
+			plan.ArrivalsPerStratum)
+	}
 	return sentence + " Requests arrived " + arrivals + ", and latency counts from the time at which a request was due."
 }
 
