@@ -218,3 +218,19 @@ func TestZeroOverridesTheNetworkProfile(t *testing.T) {
 		}
 	}
 }
+
+func TestArrivalsApplyOnlyToASteadyOpenLoop(t *testing.T) {
+	for override, applies := range map[string]bool{
+		"workload.load.rate=100/s":                    true,
+		"workload.load={closed: true}":                false,
+		"timeline.load=[{at: 0s, for: 1s, rate: 2x}]": false,
+	} {
+		s, _, err := Load(Profiled, []string{override, "workload.load.arrivals=stratified"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.planLoad().Stratified; got != applies || (s.Warnings == nil) != applies {
+			t.Errorf("%s: stratified %v, with the warnings %v", override, got, s.Warnings)
+		}
+	}
+}
