@@ -114,3 +114,12 @@ func TestRequestsCannotBypassPausesOfAllFollowers(t *testing.T) {
 		assertEqual(t, tt.name, formatRows(rows), tt.want)
 	}
 }
+
+func TestRowsCoverTheFollowersOnlyIfEachOfSeveralHasOne(t *testing.T) {
+	cluster := clusterBreakdown(11e6, nil)
+	rows := []*row{newRow(run.InGC, "n1", 40), newRow(run.InGC, "n2", 40)}
+	assertEqual(t, "the leader and one follower", cluster.coverAllFollowers(rows), false)
+
+	delete(cluster.nodes, "n3")
+	assertEqual(t, "the only follower", cluster.coverAllFollowers(rows), false)
+}
