@@ -105,6 +105,14 @@ func TestSteadyStateCheckRejectsUnstableLoad(t *testing.T) {
 		all := poissonSamples(rng, 500, 8*s, constantLatency(2*ms))
 		return slices.DeleteFunc(all, func(x Sample) bool { return x.Due >= from && x.Due < to })
 	}
+	mix := func(readsPerS, writesPerS float64, read, write func(int64) int64) []Sample {
+		reads := poissonSamples(rng, readsPerS, 8*s, read)
+		for i := range reads {
+			reads[i].IsRead = true
+		}
+		return append(reads, poissonSamples(rng, writesPerS, 8*s, write)...)
+	}
+	rising := func(t int64) int64 { return 2*ms + t/4000 }
 	for _, tt := range []struct {
 		name    string
 		samples []Sample
@@ -127,6 +135,10 @@ func TestSteadyStateCheckRejectsUnstableLoad(t *testing.T) {
 				func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }),
 			8 * s, "median latency per 1s varies",
 		},
+		{"as many fast reads as slow writes", mix(250, 250, constantLatency(ms), constantLatency(40*ms)), 8 * s, ""},
+		{"a third of the requests are writes that slow down", mix(400, 200, constantLatency(0), rising), 8 * s, "drifts"},
+		{"a third are reads that slow down", mix(200, 400, rising, constantLatency(40*ms)), 8 * s, "drifts"},
+		{"rare writes are not assessed", mix(400, 100, constantLatency(0), rising), 8 * s, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ok, why := CheckSteadyState(samplesFromSlice(tt.samples), 0, tt.end)

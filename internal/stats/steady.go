@@ -14,6 +14,7 @@ type Sample struct {
 	Done    int64 // when the reply arrived
 	Latency int64 // time from Due until the reply
 	OK      bool
+	IsRead  bool
 }
 
 // Samples yields, in any order, at least the samples that were due or done in [from, to).
@@ -28,6 +29,8 @@ const (
 	maxMedianCV = 0.60
 	maxDrift    = 0.50 // limit on the change of the buckets' trend line from start to end, relative to their mean
 	minBuckets  = 4
+	// Reads or writes with a smaller share of the requests have too few latencies for a median in each bucket.
+	minClassShare = 0.25
 
 	minBucketWidth = int64(250 * time.Millisecond)
 )
@@ -49,24 +52,27 @@ func CheckSteadyState(samples Samples, start, end int64) (ok bool, why string) {
 			time.Duration(minBuckets*width))
 	}
 	counts := make([]float64, n)
-	medians := make([]float64, 0, n)
+	var reads, writes bucketMedians
 	total := 0.0
 	for i := range counts {
 		from := start + int64(i)*width
-		var latencies Hist
+		var readLatencies, writeLatencies Hist
 		for s := range samples(from, from+width) {
 			if s.OK && s.Done >= from && s.Done < from+width {
 				counts[i]++
 			}
-			if s.Due >= from && s.Due < from+width {
-				latencies.Record(s.Latency)
+			switch isDue := s.Due >= from && s.Due < from+width; {
+			case isDue && s.IsRead:
+				readLatencies.Record(s.Latency)
+			case isDue:
+				writeLatencies.Record(s.Latency)
 			}
 		}
 		total += counts[i]
-		if latencies.N() > 0 {
-			medians = append(medians, float64(latencies.Quantile(0.5)))
-		}
+		reads.add(&readLatencies)
+		writes.add(&writeLatencies)
 	}
+
 	if total < 30 {
 		return false, fmt.Sprintf("only %.0f completions", total)
 	}
@@ -76,19 +82,44 @@ func CheckSteadyState(samples Samples, start, end int64) (ok bool, why string) {
 		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", window, cv*100,
 			maxRateCV*100)
 	}
-	meanOfMedians, cv := meanAndCV(medians)
-	if cv > maxMedianCV {
-		return false, fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", window,
-			cv*100, maxMedianCV*100)
+
+	// A median of reads and writes together would jump between the two, depending on which a bucket has more of.
+	for _, class := range []bucketMedians{writes, reads} {
+		isCommon := class.requests >= minClassShare*(reads.requests+writes.requests)
+		if why := class.whyUnsteady(window); isCommon && why != "" {
+			return false, why
+		}
 	}
-	if d := trendChange(medians); math.Abs(d) > maxDrift*meanOfMedians {
-		return false, fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/meanOfMedians*100,
-			maxDrift*100)
-	}
+
 	if d := trendChange(counts); math.Abs(d) > maxDrift*mean+3*math.Sqrt(mean) {
 		return false, fmt.Sprintf("throughput drifts by %+.0f %% (limit %.0f %%)", d/mean*100, maxDrift*100)
 	}
 	return true, ""
+}
+
+// bucketMedians holds the median latency of the reads, or of the writes, in each bucket that has any.
+type bucketMedians struct {
+	medians  []float64
+	requests float64
+}
+
+func (b *bucketMedians) add(latencies *Hist) {
+	if latencies.N() > 0 {
+		b.medians = append(b.medians, float64(latencies.Quantile(0.5)))
+		b.requests += float64(latencies.N())
+	}
+}
+
+// whyUnsteady returns how the medians vary or drift, or "" if they do neither.
+func (b bucketMedians) whyUnsteady(window time.Duration) string {
+	mean, cv := meanAndCV(b.medians)
+	if cv > maxMedianCV {
+		return fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", window, cv*100, maxMedianCV*100)
+	}
+	if d := trendChange(b.medians); math.Abs(d) > maxDrift*mean {
+		return fmt.Sprintf("median latency drifts by %+.0f %% (limit %.0f %%)", d/mean*100, maxDrift*100)
+	}
+	return ""
 }
 
 // meanAndCV returns the mean of xs and their coefficient of variation.

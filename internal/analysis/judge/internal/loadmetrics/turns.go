@@ -55,8 +55,11 @@ func LatencySamples(rec *record.Record, from, to int64) iter.Seq[stats.Sample] {
 				continue
 			}
 			if !yield(stats.Sample{
-				Due: OfferedTime(rec, opstats.TimeOf(o)), Done: OfferedTime(rec, o.Return),
-				Latency: o.Return - o.Due, OK: o.Outcome == history.OK,
+				Due:     OfferedTime(rec, opstats.TimeOf(o)),
+				Done:    OfferedTime(rec, o.Return),
+				Latency: o.Return - o.Due,
+				OK:      o.Outcome == history.OK,
+				IsRead:  o.Kind.IsRead(),
 			}) {
 				return
 			}
