@@ -120,6 +120,11 @@ func (o *Op) IsReplicaRead() bool {
 	return o.Phase == Background && AuditIDBase <= o.ID && o.ID < NewLeaderIDBase
 }
 
+// IsUntimed reports whether the operation is a canary write or a read of a particular node, which only the checks need.
+func (o *Op) IsUntimed() bool {
+	return o.Phase == Background && AuditIDBase <= o.ID && o.ID < PreloadIDBase
+}
+
 // PreloadIDBase is the ID of the first of the writes that fill the store before the run starts.
 const PreloadIDBase = 500_000_000_000
 

@@ -55,12 +55,24 @@ func (rec *Record) NewModel(losses []interference.Loss) *interference.Model {
 	return interference.New(losses, rec.requestLoad())
 }
 
-func (rec *Record) requestLoad() interference.Load {
-	allOps := func(from, to int64) iter.Seq[*history.Op] {
-		return ConcatOps(rec.MeasuredOps.During(from, to), rec.BackgroundOps.During(from, to))
+// timedOpsDuring leaves out the requests that only the checks need. They bypass the clients' queue, so beside them a
+// standing queue would seem to vanish and return.
+func (rec *Record) timedOpsDuring(from, to int64) iter.Seq[*history.Op] {
+	return func(yield func(*history.Op) bool) {
+		for o := range ConcatOps(rec.MeasuredOps.During(from, to), rec.BackgroundOps.During(from, to)) {
+			if !o.IsUntimed() && !yield(o) {
+				return
+			}
+		}
 	}
+}
+
+func (rec *Record) requestLoad() interference.Load {
 	return interference.Load{
-		Ops: allOps, End: rec.LoadEnd(), Timeout: int64(rec.Plan.Load.Timeout),
-		ClosedLoop: rec.Plan.Load.Closed, MayQueue: !rec.Plan.Load.Closed || rec.Plan.Load.Tool != nil,
+		Ops:        rec.timedOpsDuring,
+		End:        rec.LoadEnd(),
+		Timeout:    int64(rec.Plan.Load.Timeout),
+		ClosedLoop: rec.Plan.Load.Closed,
+		MayQueue:   !rec.Plan.Load.Closed || rec.Plan.Load.Tool != nil,
 	}
 }
