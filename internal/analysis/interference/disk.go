@@ -102,11 +102,23 @@ func slowDiskLoss(in run.HostCPUInterval, fastest, usual int64) Loss {
 	cost := Cost{
 		Share:   min(mean/(mean+probeInterval), maxShare),
 		Fastest: fsyncsPerRequest * float64(max(fastest-usual, 0)),
-		Typical: fsyncsPerRequest * mean,
+		Typical: fsyncsPerRequest * (mean + samplingError(in)),
 		Slowest: fsyncsPerRequest * float64(in.Disk.FsyncMax),
 	}
 	return Loss{
 		Span: in.Span, Source: Disk, Cost: cost, Measured: cost.Share,
 		What: "the host's disk was busy (" + quantity.Time(in.Disk.FsyncMean) + " per fsync)",
 	}
+}
+
+// samplingError returns by how much the disk's mean latency in an interval may have exceeded the probe's. The probe has
+// only a few samples there, and they may fall between the bursts of another writer.
+func samplingError(in run.HostCPUInterval) float64 {
+	const standardErrors = 2
+	fastest, mean, slowest := float64(in.Disk.FsyncMin), float64(in.Disk.FsyncMean), float64(in.Disk.FsyncMax)
+
+	// No values with this mean and range have a larger variance (Bhatia and Davis, 2000).
+	variance := max((slowest-mean)*(mean-fastest), 0)
+	samples := max(float64(in.Length())/(probeInterval+mean), 1)
+	return min(standardErrors*math.Sqrt(variance/samples), max(slowest-mean, 0))
 }

@@ -122,7 +122,7 @@ func diskInterval(host, own, mean float64) run.HostCPUInterval {
 
 func TestSlowDiskCountsUnlessTheRunCausedIt(t *testing.T) {
 	type intervals = []run.HostCPUInterval
-	byWriter := []Cost{{Share: 0.5, Fastest: ms, Typical: 100 * ms, Slowest: 160 * ms}}
+	byWriter := []Cost{{Share: 0.5, Fastest: ms, Typical: 159 * ms, Slowest: 160 * ms}}
 	for _, tt := range []struct {
 		name    string
 		in      intervals
@@ -133,13 +133,31 @@ func TestSlowDiskCountsUnlessTheRunCausedIt(t *testing.T) {
 		{"the run's own writes and their journal", intervals{diskInterval(5.5, 1, 50.5)}, "", nil},
 		{"the writeback of its earlier writes", intervals{diskInterval(0, 100, 1), diskInterval(0, 0, 1), diskInterval(100, 0, 50.5)}, "", nil},
 		{"a writer after that writeback", intervals{diskInterval(100, 100, 1), diskInterval(100, 0, 50.5)}, "", byWriter},
-		{"slow for no visible reason", intervals{diskInterval(1, 1, 52)}, "", []Cost{{Share: 0.5, Typical: 100 * ms, Slowest: 160 * ms}}},
+		{"slow for no visible reason", intervals{diskInterval(1, 1, 52)}, "", []Cost{{Share: 0.5, Typical: 156 * ms, Slowest: 160 * ms}}},
 		{"slow during a fault", intervals{diskInterval(1, 1, 52)}, SlowDisk, nil},
 		{"a shared journal", intervals{diskInterval(1, 1, 4), {Disk: &run.DiskUse{}}}, "", nil},
 	} {
 		r := recordedIntervals(tt.in...)
 		r.Planned = planOnly(tt.planned)
 		assertEqual(t, tt.name, costsOf(r), tt.want)
+	}
+}
+
+func TestFewSamplesOfAVaryingDiskRaiseItsBound(t *testing.T) {
+	for _, tt := range []struct {
+		name                   string
+		length                 int64 // all in ms
+		fastest, mean, slowest int64
+		want                   float64
+	}{
+		{"equal latencies", 960, 10, 10, 10, 0},
+		{"16 samples", 960, 1, 10, 26, 6},
+		{"64 samples", 3840, 1, 10, 26, 3},
+		{"never above the slowest", 60, 1, 10, 26, 16},
+	} {
+		disk := run.DiskUse{FsyncMin: tt.fastest * ms, FsyncMean: tt.mean * ms, FsyncMax: tt.slowest * ms}
+		in := run.HostCPUInterval{Span: spanOf(0, tt.length), Disk: &disk}
+		assertEqual(t, tt.name, samplingError(in), tt.want*ms)
 	}
 }
 
