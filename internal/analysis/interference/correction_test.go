@@ -85,6 +85,7 @@ func TestFloorIsTheLatencyWithoutAnyQueue(t *testing.T) {
 		{"unless the fastest recur", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 9900, 300), puts(9900, 10_000, 200)), 100},
 		{"a narrow one does not", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 200)), 100},
 		{"a queue grows and then stands", openLoop(baseline, ramp(5000, 5450), puts(5450, 10_000, 226)), 1},
+		{"a burst builds it at once", openLoop(baseline, puts(5000, 5100, 30), puts(5100, 5700, 200), puts(5700, 7000, 500)), 30},
 		{"a queue stood before", openLoop(puts(0, 3000, 1), ramp(3000, 3400), puts(3400, 5000, 201), puts(5000, 10_000, 250)), 50},
 		{"a queue drained shortly before", openLoop(ramp(3000, 4750), puts(4750, 4800, 1), ramp(4800, 5000), puts(5000, 10_000, 250)), 250},
 	} {

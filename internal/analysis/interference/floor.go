@@ -17,6 +17,8 @@ const (
 	edgeError = 0.15
 	// earlyTime is the start of a period, which has a floor of its own, because a queue may stand for all the rest.
 	earlyTime = int64(2 * time.Second)
+	// onsetTime is the start of a period, in which a queue has had little time to build up.
+	onsetTime = 2 * minQueueStep
 )
 
 // A floor is the latency of the fastest requests of one kind.
@@ -28,12 +30,18 @@ type floor struct {
 
 type floorTally struct {
 	all, early, late stats.Hist
+	onset            stats.Hist
 	sum              float64
 }
 
 // edge returns the latency of the period's requests without any queue.
 func (t *floorTally) edge() int64 {
 	edge := min(lowerEdge(&t.all), lowerEdge(&t.early))
+
+	// A burst may build a queue at once, which raises the low quantiles too. The requests before it had none.
+	if mayBeQueue := t.early.Quantile(0.5) > 2*edge; mayBeQueue && t.onset.N() > 0 {
+		edge = min(edge, t.onset.Quantile(0.5))
+	}
 
 	// If later requests were about as fast as the first, no queue kept growing, so nothing lies below the fastest.
 	first, later := t.early.Quantile(0), t.late.Quantile(0)
@@ -71,6 +79,9 @@ func (c *Correction) findFloors() {
 		t := tallies[o.Kind]
 		t.sum += float64(o.Return - o.Due)
 		t.all.Record(o.Return - o.Due)
+		if o.Due < c.period[0].Start+onsetTime {
+			t.onset.Record(o.Return - o.Due)
+		}
 		if o.Due < c.period[0].Start+earlyTime {
 			t.early.Record(o.Return - o.Due)
 		} else {

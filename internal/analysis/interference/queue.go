@@ -134,7 +134,7 @@ func (m *Model) attributeQueue(q queues, steps []queueStep) {
 		elapsed := run.Span{Start: since, End: int64(i+1) * q.step}
 		rise := max(step.wait-last.wait, 0)
 
-		jumps := rise > 0 && m.isJump(last.slowest, step.slowest, elapsed) && !q.isSurge(last, *step, elapsed)
+		jumps := rise > 0 && m.isJump(last, *step, elapsed) && !q.isSurge(last, *step, elapsed)
 		if jumps || jumped { // the mean takes two steps to follow a jump
 			byJumps += rise
 		}
@@ -152,11 +152,17 @@ func (m *Model) attributeQueue(q queues, steps []queueStep) {
 
 // isJump reports whether the slowest latency rose at once, by more than interference explains. Slower service makes a
 // queue grow steadily, so a jump has another cause, such as a pause.
-func (m *Model) isJump(before, now float64, s run.Span) bool {
+func (m *Model) isJump(last, step queueStep, s run.Span) bool {
 	cost := m.costIn(s)
-	stalled := Overlap(m.stalls, run.Span{Start: s.Start, End: s.End + int64(now)})
-	explained := cost.waitPerWork()*float64(s.Length()) + cost.Typical + cost.Slowest + float64(stalled)
-	return now > 2*before+explained
+	stalled := Overlap(m.stalls, run.Span{Start: s.Start, End: s.End + int64(step.slowest)})
+	explained := cost.lostInServing(step.count, s) + cost.Slowest + float64(stalled)
+	return step.slowest > 2*last.slowest+explained
+}
+
+// lostInServing returns the bound of the short waits of the requests that were due in s. Each may hold up the next with
+// its own wait for the disk.
+func (c Cost) lostInServing(requests float64, s run.Span) float64 {
+	return c.waitPerWork()*float64(s.Length()) + requests*c.Typical
 }
 
 // lostByQueue returns the bound of the time that was lost in serving the requests that were due in s. That took longer
@@ -166,8 +172,7 @@ func (m *Model) lostByQueue(s run.Span, step *queueStep, rise float64) float64 {
 	served := run.Span{Start: end - s.Length() - int64(rise), End: end}
 	cost := m.costIn(served)
 
-	// Each request may also hold up the next with its own wait for the disk.
-	lost := cost.waitPerWork()*float64(s.Length()) + cost.Share*rise + step.count*cost.Typical
+	lost := cost.lostInServing(step.count, s) + cost.Share*rise
 	if Overlap(m.stalls, s) == s.Length() {
 		return max(lost, rise)
 	}

@@ -114,3 +114,20 @@ func TestBoundContainsTheTruthOfASimulatedQueue(t *testing.T) {
 		}
 	}
 }
+
+func TestBurstOfRequestsOnABusyDiskIsNoJump(t *testing.T) {
+	busyDisk := Loss{Span: spanOf(0, 1000), Source: Disk, Cost: Cost{Typical: 20 * ms, Slowest: 30 * ms}}
+	m := New([]Loss{busyDisk}, Load{})
+	last := queueStep{count: 2, slowest: 50 * ms}
+	for _, tt := range []struct {
+		name string
+		step queueStep
+		want bool
+	}{
+		{"seven requests that each waited for the disk", queueStep{count: 7, slowest: 270 * ms}, false},
+		{"more than their waits explain", queueStep{count: 7, slowest: 271 * ms}, true},
+		{"a single request", queueStep{count: 1, slowest: 270 * ms}, true},
+	} {
+		assertEqual(t, tt.name, m.isJump(last, tt.step, spanOf(100, 150)), tt.want)
+	}
+}
