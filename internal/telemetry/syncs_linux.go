@@ -5,13 +5,13 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"math"
 	"os"
 	"sync"
 	"syscall"
 	"time"
 
 	"brownout/internal/stats"
-	"brownout/internal/sys/beat"
 	"brownout/internal/telemetry/cost"
 )
 
@@ -116,8 +116,8 @@ type fsyncLoop struct {
 // maxFsyncFileBytes is the size at which the probe's file is truncated.
 const maxFsyncFileBytes = 4 << 20
 
-// startFsyncLoop appends to a temporary file in dir and syncs it at the given interval until ctx ends. It syncs at
-// least once.
+// startFsyncLoop appends to a temporary file in dir and syncs it, with the given mean pause, until ctx ends. It syncs
+// at least once.
 func startFsyncLoop(
 	ctx context.Context, dir string, interval time.Duration, tallies ...*fsyncTally,
 ) (*fsyncLoop, error) {
@@ -134,8 +134,7 @@ func startFsyncLoop(
 	go func() {
 		defer close(p.done)
 		defer f.Close()
-		tick := beat.New(interval, 0)
-		defer tick.Stop()
+		nextPause := variedPauses(interval)
 		block := make([]byte, 512)
 		// Use random data, because a file system that compresses would store zeros as a hole. rand.Read never fails.
 		_, _ = rand.Read(block)
@@ -148,11 +147,21 @@ func startFsyncLoop(
 			select {
 			case <-ctx.Done():
 				return
-			case <-tick.C:
+			case <-time.After(nextPause()):
 			}
 		}
 	}()
 	return p, nil
+}
+
+// variedPauses returns pauses that spread evenly from half of mean to one and a half times it. With a fixed pause, the
+// probe could fall into step with a periodic writer, and miss each of its bursts.
+func variedPauses(mean time.Duration) (next func() time.Duration) {
+	var phase float64
+	return func() time.Duration {
+		phase = math.Mod(phase+math.Phi, 1)
+		return time.Duration((0.5 + phase) * float64(mean))
+	}
 }
 
 // appendAndSync writes block at the given offset and syncs the file. It reports whether both succeeded.
