@@ -57,7 +57,7 @@ var MetricPlaceholders = []MetricPlaceholder{
 
 const readingsFailedDoc = "failed readings so far; the sample of a failed reading has no other value"
 
-// Metrics lists the metrics by source. docs/reference/metrics.md is generated from it.
+// Metrics lists the metrics by source. docs/reference/recorded-metrics.md is generated from it.
 var Metrics = slices.Concat(commonMetrics, KVServerMetrics, EtcdMetrics, RedisMetrics, runtimeErrorMetrics, slowfsMetrics)
 
 // commonMetrics are the metrics that brownout collects for any target.

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
-const faultsPage = docsDir + "reference/faults.md"
+const faultsPage = docsDir + "reference/fault-kinds.md"
 
 func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 	var b strings.Builder
@@ -25,7 +25,7 @@ func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "\n\n**How it is injected.** %s\n\n", AsSentence(k.Mechanism))
 		fmt.Fprintf(&b, "**How it is verified.** %s\n\n", AsSentence(k.Probe))
-		fmt.Fprintf(&b, "**[Providers](#providers):** %s.\n\n", CodeSpans(plan.Providers[k.Name]...))
+		fmt.Fprintf(&b, "**[Providers](providers.md):** %s.\n\n", CodeSpans(plan.Providers[k.Name]...))
 		b.WriteString("**Parameters.**")
 		if k.OneOf != nil {
 			fmt.Fprintf(&b, " Set exactly one of %s.", CodeSpans(k.OneOf...))
@@ -132,7 +132,7 @@ func TestGeneratedDocsListFaultInjectionLimitations(t *testing.T) {
 			}
 		}
 	}
-	CheckGenerated(t, faultsPage, "refusals", table)
+	CheckGenerated(t, docsDir+"reference/providers.md", "refusals", table)
 }
 
 func TestGeneratedDocsDescribeEveryMitigation(t *testing.T) {
@@ -150,7 +150,7 @@ func TestGeneratedDocsDescribeEveryMitigation(t *testing.T) {
 			list += "  " + formatParameter(p)
 		}
 	}
-	CheckGenerated(t, faultsPage, "fixes", list)
+	CheckGenerated(t, docsDir+"reference/actions.md", "fixes", list)
 }
 
 // describeNeeds returns what a fault needs with its preferred provider. For a fault that also works without a hook in

@@ -32,13 +32,13 @@ func TestGeneratedDocsExplainEveryCauseOfSlowness(t *testing.T) {
 	line := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 	var b strings.Builder
 	for _, l := range lessons.All {
-		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n**Symptoms.** %s\n\n", l.Title, line(l.Mechanism), line(l.Symptoms))
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n**Symptoms.** %s\n\n", l.Title, line(l.Mechanism), line(l.Symptoms))
 		for _, tool := range l.Tools {
 			fmt.Fprintf(&b, "- `%s` %s\n", tool.Command, tool.Description)
 		}
 		fmt.Fprintf(&b, "\n**Remedy.** %s See `brownout learn %s`.\n", line(l.Remedy), l.Culprit)
 	}
-	CheckGenerated(t, docsDir+"reference/experiments.md", "causes", b.String())
+	CheckGenerated(t, docsDir+"reference/lessons.md", "causes", b.String())
 }
 
 func TestGeneratedDocsQuoteTheCurrentExampleScenario(t *testing.T) {

@@ -83,7 +83,7 @@ func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
 			fmt.Fprintf(&b, "\n%s\n\n%s", metricKindIntroductions[run.MetricKind(kind)], lists[s.name][kind])
 		}
 	}
-	CheckGenerated(t, docsDir+"reference/metrics.md", "metrics", b.String())
+	CheckGenerated(t, docsDir+"reference/recorded-metrics.md", "metrics", b.String())
 }
 
 func TestGeneratedDocsListEveryStatisticForExpectations(t *testing.T) {

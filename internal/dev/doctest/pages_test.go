@@ -44,11 +44,17 @@ func findFiles(t *testing.T, dir string, extensions ...string) (files []string) 
 	return files
 }
 
-func TestTheManualStaysWithinItsPageLimit(t *testing.T) {
-	const maxPages = 44
-	pages := append(findFiles(t, docsDir, ".md"), repoRoot+"README.md")
-	if len(pages) > maxPages {
-		t.Errorf("%d pages, want at most %d", len(pages), maxPages)
+var generatedPartPattern = regexp.MustCompile(`(?s)<!-- generated:.*?<!-- end -->`)
+
+func TestHandwrittenManualStaysWithinItsWordLimit(t *testing.T) {
+	const maxWords = 74_000
+
+	words := 0
+	for _, page := range append(findFiles(t, docsDir, ".md"), repoRoot+"README.md") {
+		words += len(strings.Fields(generatedPartPattern.ReplaceAllString(readFile(t, page), "")))
+	}
+	if words > maxWords {
+		t.Errorf("%d handwritten words, want at most %d; replace a fact that stands twice with a link", words, maxWords)
 	}
 }
 

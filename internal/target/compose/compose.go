@@ -1,6 +1,6 @@
 // Package compose is the target that runs the services of a compose file without a container daemon. [Resolve] converts
 // the file and the configurations of its images to node groups, and works on any operating system. [Open] runs one of
-// those groups. See docs/reference/targets.md.
+// those groups. See docs/reference/compose.md.
 package compose
 
 import (

@@ -1,5 +1,5 @@
 // Package kvapi is the client for key-value APIs over HTTP: S3, and any API that a scenario maps with a
-// [plan.KeyValueAPI]. See docs/reference/targets.md.
+// [plan.KeyValueAPI]. See docs/reference/clients.md.
 //
 // A dialect turns one step, such as a read or a conditional write, into a request and classifies the response. The
 // caller builds each operation from such steps. It sends each write at most once, and follows no redirect.
