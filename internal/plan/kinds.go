@@ -60,6 +60,7 @@ type Param struct {
 
 	Unit          string // what a [Count] counts, or [NoUnit]. With a unit such as "ops/s", a scenario may write 50/s
 	AllowsCPUs    bool   // whether a percentage may also be written as a number of CPUs, so that 500m is 50%
+	Phrase        string // how a result prints a percentage, as in "%s of packets"
 	ExampleCaveat string // follows the example in an error's hint, if no value suits every store
 }
 

@@ -62,7 +62,8 @@ var clockKinds = []Kind{
 			},
 			{
 				Name: "rate", Type: Percent, Min: "0.01%", Max: "1000%",
-				Worse: HigherIsWorse,
+				Phrase: "drift by %s of the elapsed time",
+				Worse:  HigherIsWorse,
 				Doc: "the speed at which the clock drifts. For example, at 10% it gains 1 s every 10 s. With " +
 					"`direction: back`, it loses time instead, and the rate must be below 100%",
 			},

@@ -55,7 +55,8 @@ var codeKinds = []Kind{
 			},
 			{
 				Name: "percent", Type: Percent, Default: "100%", Min: "0.001%", Max: "100%",
-				Doc: "the percentage of the calls that are delayed, chosen at random",
+				Phrase: "%s of calls",
+				Doc:    "the percentage of the calls that are delayed, chosen at random",
 			},
 		},
 	},

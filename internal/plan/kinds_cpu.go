@@ -19,11 +19,13 @@ var cpuKinds = []Kind{
 		SelectorForm: OnNodes, OneOf: []string{"percent", "of_demand"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, AllowsCPUs: true, Min: "1%", Max: "6400%", Worse: LowerIsWorse,
-				Doc: "the CPU time that the node may use, where 100% is one CPU",
+				Phrase: "%s of one CPU",
+				Doc:    "the CPU time that the node may use, where 100% is one CPU",
 			},
 			{
 				Name: "of_demand", Type: Percent, Min: "1%", Max: "1000%",
-				Worse: LowerIsWorse,
+				Phrase: "%s of its baseline CPU usage",
+				Worse:  LowerIsWorse,
 				Doc: "the quota as a percentage of the CPU time that the node used in the baseline phase. For " +
 					"example, 50% gives a node that used 0.4 CPUs a quota of 0.2 CPUs. Use it instead of " +
 					"`percent`",
@@ -85,7 +87,8 @@ var cpuKinds = []Kind{
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "95%",
-				Worse: HigherIsWorse, Doc: "the percentage of each CPU's time that is taken from the node",
+				Phrase: "%s of each CPU's time",
+				Worse:  HigherIsWorse, Doc: "the percentage of each CPU's time that is taken from the node",
 			},
 			{
 				Name: "burst", Type: Duration, Default: "10ms", Min: "1ms", Max: "500ms",

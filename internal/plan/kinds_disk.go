@@ -37,7 +37,8 @@ var (
 	}
 	percentParam = Param{
 		Name: "percent", Type: Percent, Min: "1%", Max: "100%",
-		Doc: "the percentage of operations that the fault affects, chosen at random (default 100%)",
+		Phrase: "%s of operations",
+		Doc:    "the percentage of operations that the fault affects, chosen at random (default 100%)",
 	}
 )
 
@@ -210,7 +211,8 @@ var diskKinds = []Kind{
 			},
 			{
 				Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: HigherIsWorse,
-				Doc: "the percentage of operations that fail, chosen at random",
+				Phrase: "%s of operations",
+				Doc:    "the percentage of operations that fail, chosen at random",
 			},
 			{
 				Name: "after", Type: Count, Unit: "ops", Min: "0", Max: "1M",
@@ -259,6 +261,7 @@ var diskKinds = []Kind{
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%",
+				Phrase: "keep %s of the last write",
 				Doc: "the percentage of each file's last write that survives. The point at which the write is " +
 					"cut is rounded down to the start of a 512-byte sector, but above 0% the write's first sector " +
 					"survives. A write within one sector is lost whole, because disks write a sector atomically. " +
@@ -284,7 +287,8 @@ var diskKinds = []Kind{
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "100%",
-				Worse: HigherIsWorse, Doc: "the percentage of disk reads that are corrupted, chosen at random",
+				Phrase: "%s of reads",
+				Worse:  HigherIsWorse, Doc: "the percentage of disk reads that are corrupted, chosen at random",
 			},
 			{
 				Name: "bits", Type: Count, Unit: NoUnit, Default: "1", Min: "1", Max: "1k",

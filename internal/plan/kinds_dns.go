@@ -65,6 +65,7 @@ var dnsKinds = []Kind{
 			},
 			{
 				Name: "percent", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Worse: HigherIsWorse,
+				Phrase: "%s of queries",
 				Doc: "the percentage of queries that fail. Resolvers retry after `servfail` and `timeout`, so " +
 					"a lookup may still succeed",
 			},

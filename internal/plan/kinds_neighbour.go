@@ -16,6 +16,7 @@ var neighbourKinds = []Kind{
 		SelectorForm: OnNodes, AnyOf: []string{"cpu", "disk", "net", "memory"}, Params: []Param{
 			{
 				Name: "cpu", Type: Percent, AllowsCPUs: true, Min: "1%", Max: "6400%", Worse: HigherIsWorse,
+				Phrase: "%s of one CPU",
 				Doc: "the CPU time that the competing processes use, where 100% is one CPU. The kernel's " +
 					"scheduler chooses the CPUs",
 			},

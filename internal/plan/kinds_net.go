@@ -35,7 +35,8 @@ var netKinds = []Kind{
 			},
 			{
 				Name: "corr", OnlyWith: []string{"jitter"}, Type: Percent, Max: "99%",
-				Doc: "how strongly the jitter of a packet correlates with the jitter of the next packet",
+				Phrase: "correlation %s",
+				Doc:    "how strongly the jitter of a packet correlates with the jitter of the next packet",
 			},
 			{
 				Name: "order", Type: Word, Default: "free", Words: []string{"free", "keep"},
@@ -64,7 +65,8 @@ var netKinds = []Kind{
 		SelectorForm: OnLinks, OneOf: []string{"percent", "to_bad", "every", "first"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Min: "0.01%", Max: "100%",
-				Worse: HigherIsWorse,
+				Phrase: "%s of packets",
+				Worse:  HigherIsWorse,
 				Doc: "the average percentage of packets to drop. Each packet is dropped independently of the " +
 					"others, unless you set `burst`",
 			},
@@ -75,22 +77,26 @@ var netKinds = []Kind{
 			},
 			{
 				Name: "to_bad", Needs: "to_good", Type: Percent, Min: "0.001%", Max: "100%", Worse: HigherIsWorse,
+				Phrase: "bad state begins at %s of packets",
 				Doc: "makes the link alternate between a good and a bad state, each with its own loss rate (the " +
 					"Gilbert-Elliott model). The value is the probability, for each packet, that the link " +
 					"switches from the good state to the bad one. Use it with `to_good`, instead of `percent`",
 			},
 			{
 				Name: "to_good", OnlyWith: []string{"to_bad"}, Type: Percent, Min: "0.001%", Max: "100%",
+				Phrase: "bad state ends at %s of packets",
 				Doc: "the probability, for each packet, that the link switches from the bad state back to the " +
 					"good state. Use it with `to_bad`",
 			},
 			{
 				Name: "bad", OnlyWith: []string{"to_bad"}, Type: Percent, Max: "100%",
+				Phrase: "%s of packets in the bad state",
 				Doc: "the percentage of packets to drop while the link is in the bad state that `to_bad` " +
 					"describes (default 100%)",
 			},
 			{
 				Name: "good", OnlyWith: []string{"to_bad"}, Type: Percent, Max: "100%",
+				Phrase: "%s of packets in the good state",
 				Doc: "the percentage of packets to drop while the link is in the good state that `to_bad` " +
 					"describes (default 0%)",
 			},
@@ -118,7 +124,8 @@ var netKinds = []Kind{
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: HigherIsWorse,
-				Doc: "the percentage of packets to duplicate",
+				Phrase: "%s of packets",
+				Doc:    "the percentage of packets to duplicate",
 			},
 		},
 	},
@@ -137,8 +144,9 @@ var netKinds = []Kind{
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.1%", Max: "90%",
-				Worse: HigherIsWorse,
-				Doc:   "the percentage of packets that skip the delay, and so overtake other packets",
+				Phrase: "%s of packets",
+				Worse:  HigherIsWorse,
+				Doc:    "the percentage of packets that skip the delay, and so overtake other packets",
 			},
 			{
 				Name: "add", Type: Duration, Required: true, Min: "100us", Max: "10s",
@@ -160,7 +168,8 @@ var netKinds = []Kind{
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%",
-				Worse: HigherIsWorse, Doc: "the percentage of packets to corrupt",
+				Phrase: "%s of packets",
+				Worse:  HigherIsWorse, Doc: "the percentage of packets to corrupt",
 			},
 		},
 	},

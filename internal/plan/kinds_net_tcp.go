@@ -82,6 +82,7 @@ var netTCPKinds = []Kind{
 			},
 			{
 				Name: "udp", Type: Percent, Default: "20%", Max: "100%",
+				Phrase: "%s of the flood as UDP",
 				Doc: "the percentage of the flood that is sent as UDP. Unlike TCP, UDP does not slow down when " +
 					"the link is congested",
 			},

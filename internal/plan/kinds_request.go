@@ -62,7 +62,8 @@ func newRequestKinds(family, requests string, check func(Fault) []Problem, statu
 		Doc: "the callee's TCP port. The default is its client port",
 	}}, append(filters, Param{
 		Name: "percent", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Worse: HigherIsWorse,
-		Doc: "the percentage of matching requests that the fault hits",
+		Phrase: "%s of requests",
+		Doc:    "the percentage of matching requests that the fault hits",
 	})...)
 	newKind := func(name, doc, mechanism, probe string, own Param) Kind {
 		return Kind{

@@ -29,7 +29,8 @@ var serverKinds = []Kind{
 			},
 			{
 				Name: "share", Type: Percent, Default: "100%", Min: "1%", Max: "100%",
-				Doc: "the percentage of batches that hold the lock longer. They are spread evenly over time",
+				Phrase: "%s of batches",
+				Doc:    "the percentage of batches that hold the lock longer. They are spread evenly over time",
 			},
 			{
 				Name: "busy", Type: Flag, Default: "false",

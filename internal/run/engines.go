@@ -16,7 +16,20 @@ func (c *CheckedBy) Note() string {
 	if c == nil {
 		return ""
 	}
-	return fmt.Sprintf(" (porcupine %d, blocks %d)", c.Porcupine, c.Blocks)
+	return fmt.Sprintf(" (porcupine checked %d, brownout's block engine %d)", c.Porcupine, c.Blocks)
+}
+
+// BriefNote is like [CheckedBy.Note], but leaves out brownout's own engine if porcupine decided all keys.
+func (c *CheckedBy) BriefNote(keys int) string {
+	switch {
+	case c == nil:
+		return ""
+	case c.Porcupine >= keys:
+		return "; porcupine checked all"
+	case c.Porcupine == 0:
+		return "; checked by brownout, not porcupine"
+	}
+	return fmt.Sprintf("; porcupine checked %d, brownout %d", c.Porcupine, c.Blocks)
 }
 
 // A Disagreement is a key on which the two engines of the linearizability check gave opposite verdicts. That is a

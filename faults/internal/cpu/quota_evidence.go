@@ -201,7 +201,7 @@ func summarizeQuota(nodes []quotaSample) (values map[string]any, summary string)
 	if total.ThrottledPeriods == 0 {
 		effect = fmt.Sprintf("never throttled, peak %.1f%%", peak)
 	}
-	return values, fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%), %s; n=%d periods of %s",
+	return values, fmt.Sprintf("CPU usage %.1f%% of one CPU (requested quota %.4g%%), %s; n=%d periods of %s",
 		total.percent(), want, effect, n, period)
 }
 

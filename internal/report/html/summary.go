@@ -90,7 +90,7 @@ func describeTarget(t run.Target) string {
 	if t.Kind == "" {
 		return ""
 	}
-	return text.DescribeCluster(t)
+	return text.DescribeNodes(t)
 }
 
 // p99Slowdown returns the p99 latency of the fault phase divided by that of the baseline, or 0 if either is unknown.

@@ -67,6 +67,9 @@ func reliabilityItems(r run.Result) (out []ListItem) {
 	for _, x := range r.Resources {
 		out = append(out, ListItem{verdictMark(x.Verified), text.ResourceName(x), x.Why})
 	}
+	if disk := text.DescribeDiskPath(r.Target.Disk); disk != "" {
+		out = append(out, ListItem{verdictMark("ok"), "disk", disk})
+	}
 	if o := r.Overhead; o != nil {
 		out = append(out, ListItem{
 			verdictMark("ok"), "CPU overhead",

@@ -44,10 +44,10 @@ func TestDiagnosisPrintsEachFactOnce(t *testing.T) {
 		}
 	}
 	const (
-		diskDetails = ", 80%, confidence 0.90 fsync 30ms remedy: replace it in production: iostat"
+		diskDetails = ", 80% of the added latency, confidence 0.90 fsync 30ms remedy: replace it in production: iostat"
 		impact      = "Client impact, 1s to 2s p50 1ms → 10ms "
 		first       = impact + "Cause: disk on n1" + diskDetails
-		otherText   = " Cause: disk on n2, 80%, confidence 0.90 fsync 9ms remedy: as for "
+		otherText   = " Cause: disk on n2, 80% of the added latency, confidence 0.90 fsync 9ms remedy: as for "
 		lockText    = " Cause: locks on n1, in main.reserve, confidence 0.60 3 waiters remedy: shard it"
 	)
 	once := []run.SlowTime{slowdown(1e9, "disk on n1: fsync 30ms", disk)}

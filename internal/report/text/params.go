@@ -2,6 +2,7 @@ package text
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -18,9 +19,19 @@ func FormatRequested(kind string, params map[string]any) string {
 		if params[key] == nil { // not measured
 			continue
 		}
-		words = append(words, quantity.FormatParameterIn(key, params[key], declaredUnit(kind, key)))
+		words = append(words, formatParam(kind, key, params[key]))
 	}
 	return strings.Join(words, ", ")
+}
+
+// formatParam formats one parameter. A percentage of a fault says what it is a share of, instead of its name.
+func formatParam(kind, key string, value any) string {
+	fault, _ := plan.LookupKind(kind)
+	i := slices.IndexFunc(fault.Params, func(p plan.Param) bool { return p.Key() == key && p.Phrase != "" })
+	if percent, isNumber := value.(float64); isNumber && i >= 0 {
+		return fmt.Sprintf(fault.Params[i].Phrase, quantity.ThreeDigits(percent)+"%")
+	}
+	return quantity.FormatParameterIn(key, value, declaredUnit(kind, key))
 }
 
 // FormatParams formats values whose names imply their units, such as a probe's measurements: "n 44, p50 20ms".

@@ -16,6 +16,9 @@ func TestEveryNumericParameterIsPrintedWithItsUnit(t *testing.T) {
 			if isNumeric && strings.HasSuffix(strings.TrimSpace(got), "7") && p.Unit != plan.NoUnit {
 				t.Errorf("%s prints %q: set the parameter's Unit", kind, got)
 			}
+			if _, isFault := plan.LookupKind(kind); isFault && p.Type == plan.Percent && !strings.Contains(got, "7%") {
+				t.Errorf("%s prints %q: say in the parameter's Phrase what it is a share of", kind, got)
+			}
 		}
 	}
 

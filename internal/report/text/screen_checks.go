@@ -194,14 +194,14 @@ func (s *shortReport) consistencyRow() verdictRow {
 	row := s.checkRow("linearizable", c.Verdict, c.Why)
 	switch c.Verdict {
 	case "ok":
-		row.value = quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key") + c.CheckedBy.Note()
-		row.value += c.FollowerReads.Scope()
+		row.value = quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key")
+		row.value += c.FollowerReads.Scope() + c.CheckedBy.BriefNote(c.Keys)
 		row.notes = []string{c.FollowerReads.Note()}
 	case "illegal":
 		row.value = c.Why
 		if c.IllegalKeys > 0 && c.Conflicts > 0 {
 			row.value = fmt.Sprintf("%s on %d of %s", quantity.Plural(c.Conflicts, "conflict"), c.IllegalKeys,
-				quantity.Plural(c.Keys, "key")+c.CheckedBy.Note())
+				quantity.Plural(c.Keys, "key")+c.CheckedBy.BriefNote(c.Keys))
 		}
 	}
 	return row

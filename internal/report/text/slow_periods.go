@@ -20,7 +20,7 @@ type slowPeriod struct {
 	causes []string
 }
 
-// DiagnosisLines returns one line for each cause of each slow period, as in "during f1: disk on n1 (leader), 97 %".
+// DiagnosisLines returns one line for each cause of each slow period, as in "during f1: disk on n1 (leader), …".
 // Without slow periods, it returns one line that says so, or nil if there is no diagnosis.
 func DiagnosisLines(r run.Result) (lines []string) {
 	d := r.Diagnosis
@@ -98,8 +98,10 @@ func describeShare(t run.SlowTime, s run.Suspect) string {
 		return ", with no client impact"
 	case s.Share == nil:
 		return ""
+	case !HasBaseline(t):
+		return fmt.Sprintf(", %.0f%% of the latency", 100**s.Share)
 	}
-	return fmt.Sprintf(", %.0f%%", 100**s.Share)
+	return fmt.Sprintf(", %.0f%% of the added latency", 100**s.Share)
 }
 
 // describeWhen names the timeline entries during which a slowdown occurred, or else its time and phase.

@@ -27,7 +27,7 @@ func describeStop(st *run.Stopped) string {
 }
 
 func describeTarget(r run.Result) string {
-	return fmt.Sprintf("%s, seed %d", DescribeCluster(r.Target), r.Seed)
+	return fmt.Sprintf("%s, seed %d", DescribeNodes(r.Target), r.Seed)
 }
 
 // launcherPattern matches the names of shells, interpreters and wrappers. Such a program name does not identify the
@@ -35,8 +35,23 @@ func describeTarget(r run.Result) string {
 var launcherPattern = regexp.MustCompile(
 	`^(exec|(a|ba|da|k|z)?sh|busybox|env|nice|taskset|tini|dumb-init|java|node|ruby|perl|python[\d.]*|.*\.sh)$`)
 
-// DescribeCluster describes a target, as in "3 nodes of etcd 3.7.4".
-func DescribeCluster(t run.Target) string {
+// DescribeCluster is like [DescribeNodes], but also names what brownout has put between the nodes and their disks.
+func DescribeCluster(t run.Target) string { return joinNonEmpty(" ", DescribeNodes(t), t.Disk.String()) }
+
+// DescribeDiskPath explains what brownout has put between the nodes and their disks. It is "" for a plain disk.
+func DescribeDiskPath(p run.DiskPath) string {
+	const cost = ", which adds a little latency even without a fault"
+	switch {
+	case p.SlowFS:
+		return p.String() + ": the data is on brownout's FUSE file system" + cost
+	case p.Filter:
+		return p.String() + ": brownout intercepts each fsync" + cost
+	}
+	return ""
+}
+
+// DescribeNodes describes a target, as in "3 nodes of etcd 3.7.4".
+func DescribeNodes(t run.Target) string {
 	name := t.Kind
 	if name == "exec" || name == "compose" {
 		name = t.Program
@@ -44,8 +59,7 @@ func DescribeCluster(t run.Target) string {
 	if launcherPattern.MatchString(name) {
 		name = ""
 	}
-	return quantity.Plural(t.Nodes, "node") + withLabel(" of ", joinNonEmpty(" ", name, t.Version)) +
-		withLabel(" ", t.Disk.String())
+	return quantity.Plural(t.Nodes, "node") + withLabel(" of ", joinNonEmpty(" ", name, t.Version))
 }
 
 func printExpectations(b *printer, r run.Result) {
@@ -454,6 +468,9 @@ func printTestbed(b *printer, r run.Result) {
 		b.printBullet("", "! link emulator (wire): "+describeLinkEmulator(r.Wire))
 	} else if r.Wire.Frames > 0 {
 		b.printBullet("", "link emulator (wire): "+describeLinkEmulator(r.Wire))
+	}
+	if disk := DescribeDiskPath(r.Target.Disk); disk != "" {
+		b.printBullet("", "disk "+disk)
 	}
 	if o := r.Overhead; o != nil {
 		b.printBullet("", "overhead: "+DescribeOverhead(*o))
