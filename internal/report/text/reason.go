@@ -34,7 +34,7 @@ func briefReason(r run.Result) string {
 		if e.Caveat == "" {
 			return clipReason(r.Why)
 		}
-		return clipReason(joinNonEmpty("; ", e.Text+": "+findingWithCaveat(e), parts.Note))
+		return joinNonEmpty("; ", e.Text+": "+findingWithCaveat(e), parts.Note) // A caveat may end with a remedy.
 	}
 	return clipReason(RoundMeasurements(r.Why))
 }

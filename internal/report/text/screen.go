@@ -18,7 +18,8 @@ const (
 )
 
 // A density is a level of compactness to which a result is shortened so that it fits on one screen. Each level includes
-// the shortenings of the lower levels. No level hides a warning, or a fault, action or check that did not pass.
+// the shortenings of the lower levels. No level hides a warning, or a fault, action or check that did not pass, and
+// none cuts off a text that may end with a remedy.
 type density int
 
 const (
@@ -137,14 +138,19 @@ func (s *shortReport) verdictBullet(verdict string) escapedText {
 	return "  " + s.colourByVerdict(verdict, VerdictSymbol(verdict)) + " "
 }
 
-// printNote writes an indented note below an item. It skips the note at densityEssentialsOnly, or if the verdict's
-// reason already contains the note.
+// printNote writes a measurement or an example below an item, and truncates it if the screen is full.
 func (s *shortReport) printNote(text string) { s.printClippedNote(text, unlimitedRows) }
 
 // printClippedNote is like [shortReport.printNote], but truncates the note to at most maxRows rows.
 func (s *shortReport) printClippedNote(text string, maxRows int) {
+	s.printBelowItem(text, min(maxRows, s.rowLimit(densityClippedNotes, 3)))
+}
+
+// printBelowItem writes an indented text. It skips the text at densityEssentialsOnly, or if the verdict's reason already
+// contains it.
+func (s *shortReport) printBelowItem(text string, maxRows int) {
 	if text != "" && s.density < densityEssentialsOnly && !repeatsVerdict(s.result, text) {
-		s.printLine("      ", text, min(maxRows, s.rowLimit(densityClippedNotes, 3)))
+		s.printLine("      ", text, maxRows)
 	}
 }
 

@@ -17,24 +17,51 @@ type verdictRow struct {
 	name    string
 	value   string // text printed to the right of the name
 	notes   []string
+	advice  string   // a note that may end with a remedy, so it is never truncated
 	output  []string // output of the check's command
+
+	mayAdvise bool // value says why the check has no verdict, which may end with a remedy
 }
 
-// printExpectationsAndChecks prints the expectations, then the checks that no expectation refers to.
-func (s *shortReport) printExpectationsAndChecks() {
-	checks := s.checkRows()
-	var expected []verdictRow
+// verdictRows returns the rows of the expectations, and those of the checks that no expectation refers to.
+func (s *shortReport) verdictRows() (expected, checks []verdictRow) {
+	checks = s.checkRows()
 	for _, e := range s.result.Expectations {
 		row := s.expectationRow(e)
 		name := expectedCheckName(e, s.result)
 		if i := slices.IndexFunc(checks, func(c verdictRow) bool { return c.name == name }); i >= 0 {
-			row.value = checks[i].value
-			row.notes = checks[i].notes
-			row.output = checks[i].output
+			row = checks[i]
+			row.verdict = string(e.Verdict)
+			row.name = e.Text
 			checks = slices.Delete(checks, i, i+1)
 		}
 		expected = append(expected, row)
 	}
+	return expected, checks
+}
+
+// A CheckSummary is the outcome of an expectation or a check, in the words of the short form of a result.
+type CheckSummary struct {
+	Verdict, Name, Text string
+}
+
+// SummarizeChecks returns a summary of each expectation, in their order, and of the checks that none refers to.
+func SummarizeChecks(r run.Result) (expectations, checks []CheckSummary) {
+	summarize := func(rows []verdictRow) (all []CheckSummary) {
+		for _, row := range rows {
+			text := joinNonEmpty("; ", append([]string{row.value, row.advice}, row.notes...)...)
+			all = append(all, CheckSummary{row.verdict, row.name, text})
+		}
+		return all
+	}
+
+	expected, others := (&shortReport{result: r}).verdictRows()
+	return summarize(expected), summarize(others)
+}
+
+// printExpectationsAndChecks prints the expectations, then the checks that no expectation refers to.
+func (s *shortReport) printExpectationsAndChecks() {
+	expected, checks := s.verdictRows()
 	s.printRows("Expectations", expected)
 	if s.density < densityNoHints {
 		s.printRows("Checks", checks)
@@ -99,12 +126,16 @@ func (s *shortReport) printRows(title string, rows []verdictRow) {
 			name = shorten(name, left-len("..."))
 		}
 		maxRows := s.rowLimit(densityOneLineEach, 3)
+		if r.mayAdvise {
+			maxRows = unlimitedRows
+		}
 		if nameWidth < available/3 { // a long value wraps within its column
 			s.printLine(s.verdictBullet(r.verdict)+escapedText(fmt.Sprintf("%-*s  ", nameWidth, s.escape(name))),
 				r.value, maxRows)
 		} else {
 			s.printItem(r.verdict, fmt.Sprintf("%-*s  %s", max(min(nameWidth, left), 0), name, r.value), maxRows)
 		}
+		s.printBelowItem(r.advice, unlimitedRows)
 		for _, note := range r.notes {
 			s.printNote(note)
 		}
@@ -125,7 +156,7 @@ func (s *shortReport) expectationRow(e run.Expectation) verdictRow {
 		return row
 	}
 	row.value = joinNonEmpty("  ", row.value, ExpectationPosition(e))
-	row.notes = []string{ExpectationReason(e, s.result)}
+	row.advice = ExpectationReason(e, s.result)
 	return row
 }
 
@@ -171,6 +202,7 @@ func (s *shortReport) checkRow(name, verdict, why string) verdictRow {
 	case why == "" || (repeatsVerdict(s.result, why) && verdict != string(run.ReplicaStuck)):
 	default:
 		row.value += ": " + RoundMeasurements(why)
+		row.mayAdvise = VerdictSymbol(verdict) != "✗"
 	}
 	return row
 }
@@ -196,7 +228,7 @@ func (s *shortReport) consistencyRow() verdictRow {
 	case "ok":
 		row.value = quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key")
 		row.value += c.FollowerReads.Scope() + c.CheckedBy.BriefNote(c.Keys)
-		row.notes = []string{c.FollowerReads.Note()}
+		row.advice = c.FollowerReads.Note()
 	case "illegal":
 		row.value = c.Why
 		if c.IllegalKeys > 0 && c.Conflicts > 0 {
@@ -213,7 +245,7 @@ func (s *shortReport) durabilityRow() verdictRow {
 	switch {
 	case d.Verdict == "ok":
 		row.value = joinNonEmpty(", ", quantity.Plural(d.Acknowledged, "write"), d.Brief)
-		row.notes = []string{d.Caveat}
+		row.advice = d.Caveat
 	case d.Verdict == "lost":
 		row.value = ""
 		row.notes = []string{DescribeLostWriteCount(d), strings.Join(DescribeLostWriteGroups(d), "; ")}

@@ -217,10 +217,10 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 		s.printLine("  ", "capacity: "+describeCapacity(s.result.Load), rows)
 	}
 	if bound := describePoolBound(s.result.Load); bound != "" {
-		s.printLine("  ", bound, rows)
+		s.printLine("  ", bound, unlimitedRows)
 	} else if s.result.Load.Verdict == "waited" {
 		s.printLine("  ", "latency includes time queued in brownout, waiting for a free client "+
-			"(workload.load.clients) or for an audit read", rows)
+			"(workload.load.clients) or for an audit read", unlimitedRows)
 	}
 }
 

@@ -242,3 +242,32 @@ func TestUnreachedLimitHasItsOwnMarkAndEndsTheResult(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestNoDensityCutsOffARemedy(t *testing.T) {
+	const remedy = "change this setting"
+	advice := strings.Repeat("many words ", 30) + remedy
+	missed := run.Expectation{Text: "p99 < 1s", Verdict: run.Fail}
+	missed.AddCaveat(advice)
+
+	for name, r := range map[string]run.Result{
+		"stale reads of followers": {Consistency: run.Consistency{
+			Verdict:       "ok",
+			Ops:           2,
+			FollowerReads: &run.FollowerReads{Answered: 2, Stale: 1, Remedy: advice},
+		}},
+		"a check without a verdict": {Checks: []run.Check{{Name: "unique", Verdict: run.Inconclusive, Why: advice}}},
+		"the caveat of a limit":     {Expectations: []run.Expectation{missed}},
+		"the verdict's own caveat": {
+			Verdict:      run.Fail,
+			Expectations: []run.Expectation{missed},
+			WhyParts:     run.WhyParts{Expectation: 1},
+		},
+	} {
+		for d := range densityEssentialsOnly {
+			screen := strings.Join(strings.Fields(Terminal{Width: screenColumns}.renderShortReport(r, d).String()), " ")
+			if !strings.Contains(screen, remedy) || strings.Contains(screen, "…") {
+				t.Errorf("%s at density %d: the remedy is cut off:\n%s", name, d, screen)
+			}
+		}
+	}
+}

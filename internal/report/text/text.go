@@ -36,7 +36,9 @@ var launcherPattern = regexp.MustCompile(
 	`^(exec|(a|ba|da|k|z)?sh|busybox|env|nice|taskset|tini|dumb-init|java|node|ruby|perl|python[\d.]*|.*\.sh)$`)
 
 // DescribeCluster is like [DescribeNodes], but also names what brownout has put between the nodes and their disks.
-func DescribeCluster(t run.Target) string { return joinNonEmpty(" ", DescribeNodes(t), t.Disk.String()) }
+func DescribeCluster(t run.Target) string {
+	return joinNonEmpty(" ", DescribeNodes(t), t.Disk.String())
+}
 
 // DescribeDiskPath explains what brownout has put between the nodes and their disks. It is "" for a plain disk.
 func DescribeDiskPath(p run.DiskPath) string {
