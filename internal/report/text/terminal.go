@@ -115,7 +115,7 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	if err := b.write(w); err != nil {
 		return err
 	}
-	return t.PrintClosingLine(w, string(r.Verdict), r.Scenario, r.ExitCode)
+	return t.PrintClosingLineOf(w, r)
 }
 
 type field struct{ label, text string }
@@ -143,6 +143,14 @@ func (t Terminal) PrintClosingLine(w io.Writer, verdict, subject string, code in
 	b := t.newPrinter()
 	b.WriteByte('\n')
 	b.printClosingLine(verdict, subject, code, "")
+	return b.write(w)
+}
+
+// PrintClosingLineOf is [Terminal.PrintClosingLine] for a run. It also names the limits that were not reached.
+func (t Terminal) PrintClosingLineOf(w io.Writer, r run.Result) error {
+	b := t.newPrinter()
+	b.WriteByte('\n')
+	b.printClosingLine(string(r.Verdict), r.Scenario, r.ExitCode, unreachedLimitsNote(r.Faults))
 	return b.write(w)
 }
 

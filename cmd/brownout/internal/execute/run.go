@@ -186,7 +186,7 @@ func printRunEnd(o *console.Output, outcome text.Outcome, nodesWereKept bool, ep
 	if !nodesWereKept {
 		o.PrintResultAfterProgress(res, outcome.Dir)
 	} else if !o.JSON {
-		_ = o.Term.PrintClosingLine(o.Out, string(res.Verdict), res.Scenario, res.ExitCode) // see TrackedStdout
+		_ = o.Term.PrintClosingLineOf(o.Out, res) // see TrackedStdout
 	}
 	if outcome.ExitCode != console.ExitInterrupted && outcome.ExitCode != console.ExitUnsupported {
 		fmt.Fprint(o.WrappedErrOut(), epilogue)
