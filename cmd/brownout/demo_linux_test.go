@@ -68,7 +68,7 @@ func TestRecordedDemoIsJudgedAgainAndSaysFirstThatItIsARecording(t *testing.T) {
 	res, _ := runForJSON[run.Result](t, dir, "show", "latest")
 	checkDemoShowsFiveFaults(t, res)
 	checkContainsInOrder(t, stdout, "keys; porcupine checked all")
-	checkContainsInOrder(t, readFileText(t, dir, "r/report.html"), "<body>", notice, "<h1>", "by porcupine: 100")
+	checkContainsInOrder(t, readFileText(t, dir, "r/report.html"), "<body>", notice, "<h1>", "porcupine checked all")
 	if source, _ := scenarios.Get(execute.DemoScenario); readFileText(t, dir, "r/"+run.ScenarioFile) != string(source) {
 		t.Error("the demo has changed since it was recorded: run sudo make record")
 	}

@@ -24,7 +24,7 @@ var cpuKinds = []Kind{
 			},
 			{
 				Name: "of_demand", Type: Percent, Min: "1%", Max: "1000%",
-				Phrase: "%s of its baseline CPU usage",
+				Phrase: "quota set to %s of the baseline's CPU usage",
 				Worse:  LowerIsWorse,
 				Doc: "the quota as a percentage of the CPU time that the node used in the baseline phase. For " +
 					"example, 50% gives a node that used 0.4 CPUs a quota of 0.2 CPUs. Use it instead of " +

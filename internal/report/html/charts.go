@@ -34,6 +34,7 @@ type Band struct {
 	Start     float64 `json:"start"`
 	End       float64 `json:"end"`
 	Text      string  `json:"text"`
+	Name      string  `json:"name,omitempty"`  // the label, if Text is too long for one: the fault's id and short name
 	ShortText string  `json:"short,omitempty"` // shorter label for narrow bands: the fault's id
 
 	// In an overlay of runs, Text is built from the fault's own label and the names of the runs that had the fault.

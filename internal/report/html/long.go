@@ -3,8 +3,8 @@ package html
 import (
 	"cmp"
 	"slices"
+	"strings"
 
-	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -32,43 +32,29 @@ func keepMostImportant[T any](items []T, rank func(T) int64) (kept []T, omitted 
 	return kept, len(items) - len(kept)
 }
 
-// entryRank ranks a fault, load change or action for [keepMostImportant]; lower ranks are kept first. Entries that were
-// not verified or never recovered come first, then the first repetition of each entry, then the rest by descending
-// recovery time.
-func entryRank(id string, verified bool, recovery int64) int64 {
-	const first = -1 << 62
-	switch {
-	case !verified || recovery < 0:
-		return first
-	case plan.EntryID(id) == id:
-		return first + 1
-	}
-	return -recovery
-}
-
-func faultRank(f run.Fault) int64 {
-	return entryRank(f.ID, f.Bit == run.EffectVerified && f.Healed == run.HealedYes && !f.NotBack, f.Recovery)
-}
-
 // entryBands returns a time band for each fault, scheduled load change and operator action. If there are many,
 // [simplifyBands] merges them.
 func entryBands(res run.Result, end int64) []Band {
 	out := []Band{}
-	add := func(start, end int64, text, id string) {
+	add := func(start, end int64, text, id, name string) {
 		if end > start {
 			out = append(out, Band{
-				Start: seconds(start), End: seconds(end), Text: text, ShortText: id,
+				Start:     seconds(start),
+				End:       seconds(end),
+				Text:      text,
+				Name:      strings.TrimSpace(id + " " + name),
+				ShortText: id,
 			})
 		}
 	}
 	for _, f := range res.Faults {
-		add(f.Start, f.End, faultLabel(f), f.ID)
+		add(f.Start, f.End, faultLabel(f), f.ID, cmp.Or(f.Name, f.Kind))
 	}
 	for _, e := range res.LoadEntries {
-		add(e.Start, e.End, e.Label()+": "+e.Requested, e.ID)
+		add(e.Start, e.End, e.Label()+": "+e.Requested, e.ID, cmp.Or(e.Name, e.Requested))
 	}
 	for _, a := range res.Actions {
-		add(a.Start, a.End, actionLabel(a), a.ID)
+		add(a.Start, a.End, actionLabel(a), a.ID, cmp.Or(a.Name, a.Kind))
 	}
 	return simplifyBands(out, seconds(end))
 }

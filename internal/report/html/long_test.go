@@ -39,8 +39,7 @@ func TestPageStaysSmallWhenFaultRepeatsThousandsOfTimes(t *testing.T) {
 		t.Errorf("the page has %d bytes, %v", len(page), err)
 	}
 	for _, want := range []string{
-		`<b class="id">f1.2501</b>`, "2960 more are left out", "f1 disk.delay, 3000 times", "l1 load: rate 10x",
-		"a1 leader.move",
+		"(2999 of 3000 verified) f1.2501 at", "f1 disk.delay, 3000 times", "rate 10x", "a1 leader.move",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q", want)

@@ -33,28 +33,21 @@ type pageView struct {
 	Started  string
 	Headline string
 	Notes    []string
-	Causes   []string
-	// Violation replaces Causes and Recovered in the header if the verdict is a violation.
+	// Violation explains a violation in the header.
 	Violation violationSummary
 	// Ranking is the result of a whatif experiment, or nil for any other run.
 	Ranking *ranking
 	// Next is advice on what to do after a run that did not pass.
 	Next string
-	// Expected holds the scenario's expectations with their results.
-	Expected []expectationView
-	// Met is the number of expectations that passed.
-	Met int
-	// Broken holds the injected faults that the page lists.
-	Broken []faultView
+	// The first screen lists the checks, and has a table of the faults.
+	CheckList  checkList
+	FaultTable faultTableView
 
 	Charted        bool // whether the history has operations to draw
 	Measured       bool // whether the result has statistics of operations
 	HasLimits      bool // whether the latency chart draws the limit of an expectation
 	HasBands       bool // whether the charts shade a fault, a load change or an action
 	HasMedianChart bool // whether there is a chart of each operation's median latency
-	// Worst holds the slowdowns with the cause that the diagnosis describes, and Others holds the remaining slowdowns.
-	Worst  *text.SlowdownGroup
-	Others []text.SlowdownGroup
 	// Bottleneck is nil if the bottleneck only repeats a cause of a slowdown.
 	Bottleneck *run.Bottleneck
 	Conflicts  []ViolationDiagram
@@ -81,10 +74,8 @@ type pageView struct {
 	// Trust holds the facts that show how reliable the measurements are.
 	Trust []ListItem
 	// Limits holds caveats on what the run cannot show.
-	Limits []string
-	File   string // text of the scenario file
-	// Entries holds the lists of scheduled load changes, operator actions and fixes.
-	Entries   []titledList
+	Limits    []string
+	File      string   // text of the scenario file
 	Recovered []string // lines that describe how the store recovered
 
 	About    scenarioInfo
@@ -93,7 +84,7 @@ type pageView struct {
 	Errors   bool       // whether any operation failed, was late or has an unknown outcome
 	Events   []eventRow
 	Logs     *logView
-	Omitted  struct{ Diagrams, Medians, Journeys, Events, Faults, Slowdowns, Outages int }
+	Omitted  struct{ Diagrams, Medians, Journeys, Events, Outages int }
 	logs     *nodeLogs
 }
 
@@ -108,10 +99,9 @@ func (v *pageView) Sections() (out []section) {
 		}
 	}
 	add("ranking", "Ranking", v.Ranking != nil)
-	add("first", "Overview", v.Charted || len(v.Expected)+len(v.Broken)+len(v.Entries) > 0)
+	add("first", "Overview", v.Charted || len(v.CheckList.Shown)+len(v.FaultTable.Rows) > 0)
+	add("diagnosis", "Evidence", v.FaultTable.HasEvidence() || v.Bottleneck != nil)
 	add("topology", "Topology", len(v.Diagrams) > 0)
-	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0 || v.Diagnosis.Bottleneck != nil ||
-		(v.Verdict == run.Violation && len(v.Recovered) > 0))
 	add("calls", "Call graph", v.Calls != nil)
 	add("account", "Time account", len(v.Threads)+len(v.Requests) > 0)
 	add("stages", "Requests", len(v.Stages)+len(v.Medians) > 0)
@@ -136,42 +126,32 @@ func (v *pageView) Has(id string) bool {
 	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
 }
 
-// During lists the timeline entries that coincide with the slowdown t.
-func (v *pageView) During(t run.SlowTime) string {
-	ids := text.EntriesDuring(v.Result, t)
-	if len(ids) > maxListed {
-		ids = append(ids[:maxListed], "…")
-	}
-	return strings.Join(ids, ", ")
-}
+// HasFinding reports whether a violation's diagram or a failed node precedes the overview.
+func (v *pageView) HasFinding() bool { return len(v.Conflicts)+len(v.FailedNodes) > 0 }
+
+// StayedDegraded reports whether the store did not return to normal by itself, which the header then says.
+func (v *pageView) StayedDegraded() bool { return text.StayedDegraded(v.Recovery) }
 
 // templateFuncs are the functions that the page template can call.
 var templateFuncs = template.FuncMap{
 	"mark":         verdictMark,
 	"word":         text.VerdictLabel,
 	"stores":       text.StoreSentences,
-	"faultMark":    text.FaultMark,
-	"where":        text.ExpectationPosition,
 	"time":         quantity.Time,
 	"opsRate":      text.FormatIfMeasured[float64],
 	"opsCount":     text.FormatIfMeasured[int64],
-	"observed":     text.FormatObservedValue,
 	"percentile":   text.FormatPercentile,
 	"downtime":     text.DescribeDowntime,
 	"toolNotes":    text.LatencyTableNotes,
 	"at":           text.FormatRunTime,
-	"planned":      text.FormatPlannedStart,
 	"rounded":      text.RoundMeasurements,
 	"lost":         text.DescribeLostWriteCount,
 	"losses":       text.DescribeLostWriteGroups,
 	"example":      text.DescribeLostWrite,
 	"join":         func(s []string) string { return strings.Join(s, ", ") },
-	"length":       func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
-	"value":        func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
 	"quantity":     formatMetricValue,
 	"least":        func(a, b int) int { return min(a, b) },
 	"target":       describeTarget,
-	"place":        describeLocation,
 	"entry":        plan.EntryID,
 	"qualify":      text.QualifySuspect,
 	"repeat":       text.DescribeRepeat,
@@ -183,7 +163,6 @@ var templateFuncs = template.FuncMap{
 	"rowShare":     text.FormatRowShare,
 	"impact":       text.FormatImpact,
 	"unknownCause": func() string { return text.UnknownCause },
-	"effect":       text.EffectLabel,
 }
 
 // formatMetricValue formats a metric value from the diagnosis with its unit.
@@ -257,8 +236,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 	res.FailedNodes = r.failedNodes()
 	v := &pageView{
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
-		Causes: slowdownCauses(res), Next: text.NextStepAdvice(res),
-		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
+		Next: text.NextStepAdvice(res), Recovered: text.RecoveryLines(res.Recovery),
 		Trust: reliabilityItems(res),
 		Notes: text.VerdictNotes(res), Measured: text.HasOperations(res), Summarized: text.HasOnlyMeanLatencies(res),
 	}
@@ -266,19 +244,9 @@ func (r *runData) buildView() (*pageView, Charts) {
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
 		v.Recovered = nil // The latency recovered but the data did not, so "recovered" would mislead.
 	}
-	v.addSlowdowns(res.Diagnosis)
-	for _, e := range res.Expectations {
-		if e.Verdict == run.Pass {
-			v.Met++
-		}
-		e.Why = text.ExpectationReason(e, res)
-		v.Expected = append(v.Expected, expectationView{e, newGauge(e, res), checkExplanations[e.Text]})
-	}
-	var listed []run.Fault
-	listed, v.Omitted.Faults = keepMostImportant(res.Faults, faultRank)
-	for _, f := range listed {
-		v.Broken = append(v.Broken, newFaultView(f, res.Load))
-	}
+	v.CheckList = listChecks(res)
+	v.FaultTable = newFaultTableView(res)
+	v.Bottleneck = text.DistinctBottleneck(res.Diagnosis)
 	c := clientStats{timeline: newTimeline(), distribution: newPhaseLatencies(res.Phases)}
 	var p plan.Plan
 	if run.ReadJSON(r.fsys, run.PlanFile, &p) == nil {
@@ -356,8 +324,9 @@ func (r *runData) buildView() (*pageView, Charts) {
 	v.HasBands = len(data.Faults) > 0
 	v.HasMedianChart = slices.ContainsFunc(data.Charts, func(c Chart) bool { return c.ID == mediansChartID })
 	v.Violation = summarizeViolation(res, v.Conflicts)
-	if len(v.Conflicts) > 0 && v.Violation.Evidence != "" {
-		v.Conflicts[0].Sentence = "" // The header has this sentence, directly above the diagram.
+	if len(v.Conflicts) > 0 && v.Violation.Evidence != "" { // The header has these lines, directly above the diagram.
+		v.Conflicts[0].Sentence = ""
+		v.Conflicts[0].Again = ""
 	}
 	v.About = readScenarioInfo(r.fsys)
 	v.Errors = c.hasErrors
@@ -416,25 +385,6 @@ func (r *runData) buildView() (*pageView, Charts) {
 	}
 	v.Gaps = r.gaps
 	return v, data
-}
-
-// addSlowdowns sets the slowdowns and the bottleneck that the page shows.
-func (v *pageView) addSlowdowns(d run.Diagnosis) {
-	v.Bottleneck = text.DistinctBottleneck(d)
-	worst := worstSlowdown(d)
-	for _, group := range text.GroupSlowdowns(d) {
-		var omitted int
-		group.Repeats, omitted = keepMostImportant(group.Repeats, func(t run.SlowTime) int64 { return t.Start - t.End })
-		v.Omitted.Slowdowns += omitted
-		if v.Worst == nil && group.Start == worst.Start && group.Text == worst.Text {
-			v.Worst = &group
-		} else {
-			v.Others = append(v.Others, group)
-		}
-	}
-	var omitted int
-	v.Others, omitted = keepMostImportant(v.Others, func(g text.SlowdownGroup) int64 { return g.Start - g.End })
-	v.Omitted.Slowdowns += omitted
 }
 
 // formatStartTime returns the run's start time in UTC, to the second, or "" if it is unknown.

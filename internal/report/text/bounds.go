@@ -21,8 +21,18 @@ func FormatQuantile(q run.Quantiles, ns int64) string {
 
 // FormatPercentile formats one of the percentiles in o.Response.
 func FormatPercentile(o run.Ops, ns int64) string {
+	return markBound(formatLatency(ns, o.Response.N), isOnlyBound(o, ns))
+}
+
+func isOnlyBound(o run.Ops, ns int64) bool {
 	isDropped := o.Dropped > 0 && ns == o.Response.Max // the only bound that older results record
-	return markBound(formatLatency(ns, o.Response.N), isDropped || o.Response.IsLowerBound(ns))
+	return isDropped || o.Response.IsLowerBound(ns)
+}
+
+// A boundedLatency is a latency that may be only a lower bound. It is 0 if no request has one.
+type boundedLatency struct {
+	nanos        int64
+	isLowerBound bool
 }
 
 // FormatBounded formats a percentile, which is 0 if no request has a latency. atLeastFrom, if not 0, is the latency

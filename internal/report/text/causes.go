@@ -110,9 +110,13 @@ func haveSameCauses(a, b run.SlowTime) bool {
 
 // DescribeRepeat returns the period of a slowdown and the client metric that got worse by the largest factor.
 func DescribeRepeat(t run.SlowTime) string {
-	period := FormatRunTime(t.Start) + " to " + FormatRunTime(t.End)
+	return joinNonEmpty(": ", FormatRunTime(t.Start)+" to "+FormatRunTime(t.End), describeWorstImpact(t))
+}
+
+// describeWorstImpact returns the client metric that got worse by the largest factor, or "" if there is none.
+func describeWorstImpact(t run.SlowTime) string {
 	if len(t.Felt) == 0 || t.Answer == run.AnswerNoClientImpact {
-		return period
+		return ""
 	}
 	worst := t.Felt[0]
 	for _, f := range t.Felt {
@@ -120,7 +124,7 @@ func DescribeRepeat(t run.SlowTime) string {
 			worst = f
 		}
 	}
-	return period + ": " + worst.What + " " + FormatImpact(worst)
+	return worst.What + " " + FormatImpact(worst)
 }
 
 // degradation returns the factor by which a client metric got worse, or 0 if the metric has no baseline.

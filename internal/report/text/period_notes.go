@@ -28,6 +28,14 @@ func LatencyTableNotes(r run.Result) (notes []string) {
 	return append(notes, LoadToolNotes(r)...)
 }
 
+// LatencyCaveats returns the [LatencyTableNotes] that limit what the table's figures show.
+func LatencyCaveats(r run.Result) (notes []string) {
+	if disturbance := describeDisturbance(r); disturbance != "" {
+		notes = append(notes, disturbance)
+	}
+	return append(notes, LoadToolNotes(r)...)
+}
+
 // namePeriod names a timeline entry and those that overlap it, as in "f1 cpu.quota +f2,f3".
 func namePeriod(p run.Period, spans []entrySpan) string {
 	return p.ID + " " + p.Kind + withLabel(" +", abbreviateIDs(overlappingEntries(spans, p.ID), ","))

@@ -6,6 +6,11 @@ import (
 	"brownout/internal/run"
 )
 
+// StayedDegraded reports whether the store did not return to normal by itself after the faults. r may be nil.
+func StayedDegraded(r *run.Recovery) bool {
+	return r != nil && (r.BeforeFix != nil || (r.Class != run.Recovered && r.Class != run.RecoveryUnknown))
+}
+
 // RecoveryLines describes in one line how the store recovered after the faults. If a mitigation was applied, it returns
 // two lines: the recovery before the mitigation and after it.
 func RecoveryLines(r *run.Recovery) []string {

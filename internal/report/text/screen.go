@@ -189,8 +189,7 @@ func (s *shortReport) printFailedNodes() {
 // printExplanation prints the recovery, the diagnosis, cleanup problems and the next steps.
 func (s *shortReport) printExplanation() {
 	r := s.result
-	if c := r.Recovery; c != nil &&
-		(c.BeforeFix != nil || (c.Class != run.Recovered && c.Class != run.RecoveryUnknown)) {
+	if c := r.Recovery; StayedDegraded(c) {
 		text := string(c.Class)
 		if c.BeforeFix != nil {
 			text = string(c.BeforeFix.Class) + " before the fix, " + text + " after it"

@@ -46,7 +46,14 @@ type latencyColumn struct {
 	heading  string
 	minWidth int // not counting the space that precedes the column
 	cell     func(intervalRow) string
+	latency  func(intervalRow) boundedLatency // nil unless the column has latencies
 }
+
+// The headings of columns that a [FaultTable] treats specially.
+const (
+	opsHeading    = "ops"
+	errorsHeading = "errors"
+)
 
 // formatLatency formats a latency that was computed from n operations. It returns a dash if there were none.
 func formatLatency(ns, n int64) string {
@@ -58,36 +65,71 @@ func formatLatency(ns, n int64) string {
 
 // latencyColumns returns the columns that follow the name of each row.
 func latencyColumns(r run.Result) []latencyColumn {
-	columns := []latencyColumn{{"ok/s", 4, intervalRow.formatRate}}
-	add := func(heading string, minWidth int, cell func(intervalRow) string) {
-		columns = append(columns, latencyColumn{heading, minWidth, cell})
-	}
-	count := func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.All()) }
+	reads := func(r intervalRow) run.Quantiles { return r.Reads }
+	writes := func(r intervalRow) run.Quantiles { return r.Writes }
+	p50 := func(q run.Quantiles) int64 { return q.P50 }
+	p99 := func(q run.Quantiles) int64 { return q.P99 }
+
+	columns := []latencyColumn{{heading: "ok/s", minWidth: 4, cell: intervalRow.formatRate}}
 	switch {
 	case !r.Load.PerRequest():
-		add("mean", 8, func(r intervalRow) string { return formatLatency(r.Mean, r.All()) })
-		add("ops", 8, count)
+		columns = append(columns, meanColumn(), countColumn(opsHeading, 8, run.Ops.All))
 	case hasReadsAndWrites(r):
-		add("read p50", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P50) })
-		add("read p99", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P99) })
-		add("write p50", 10, func(r intervalRow) string { return FormatQuantile(r.Writes, r.Writes.P50) })
-		add("write p99", 10, func(r intervalRow) string { return FormatQuantile(r.Writes, r.Writes.P99) })
+		columns = append(columns,
+			classColumn("read p50", reads, p50),
+			classColumn("read p99", reads, p99),
+			classColumn("write p50", writes, p50),
+			classColumn("write p99", writes, p99))
 	default:
 		columns = append(columns,
-			percentileColumn("p50", func(q run.Quantiles) int64 { return q.P50 }),
-			percentileColumn("p99", func(q run.Quantiles) int64 { return q.P99 }),
-			percentileColumn("max", func(q run.Quantiles) int64 { return q.Max }))
-		add("ops", 8, count)
+			percentileColumn("p50", p50),
+			percentileColumn("p99", p99),
+			percentileColumn("max", func(q run.Quantiles) int64 { return q.Max }),
+			countColumn(opsHeading, 8, run.Ops.All))
 	}
-	add("errors", 7, func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.Errors()) })
+
+	columns = append(columns, countColumn(errorsHeading, 7, run.Ops.Errors))
 	if hasTransactions(r) {
-		add("aborts", 7, func(r intervalRow) string { return fmt.Sprint(r.Aborts) })
+		columns = append(columns, countColumn("aborts", 7, func(o run.Ops) int64 { return o.Aborts }))
 	}
 	return columns
 }
 
+func countColumn(heading string, minWidth int, of func(run.Ops) int64) latencyColumn {
+	cell := func(r intervalRow) string { return FormatIfMeasured(r.Ops, of(r.Ops)) }
+	return latencyColumn{heading: heading, minWidth: minWidth, cell: cell}
+}
+
+func meanColumn() latencyColumn {
+	return latencyColumn{
+		heading:  "mean",
+		minWidth: 8,
+		cell:     func(r intervalRow) string { return formatLatency(r.Mean, r.All()) },
+		latency:  func(r intervalRow) boundedLatency { return boundedLatency{nanos: r.Mean} },
+	}
+}
+
+// classColumn returns the column of a percentile of the reads or of the writes.
+func classColumn(heading string, class func(intervalRow) run.Quantiles, of func(run.Quantiles) int64) latencyColumn {
+	return latencyColumn{
+		heading:  heading,
+		minWidth: len(heading) + 1,
+		cell:     func(r intervalRow) string { return FormatQuantile(class(r), of(class(r))) },
+		latency: func(r intervalRow) boundedLatency {
+			return boundedLatency{of(class(r)), class(r).IsLowerBound(of(class(r)))}
+		},
+	}
+}
+
 func percentileColumn(heading string, of func(run.Quantiles) int64) latencyColumn {
-	return latencyColumn{heading, 8, func(r intervalRow) string { return FormatPercentile(r.Ops, of(r.Response)) }}
+	return latencyColumn{
+		heading:  heading,
+		minWidth: 8,
+		cell:     func(r intervalRow) string { return FormatPercentile(r.Ops, of(r.Response)) },
+		latency: func(r intervalRow) boundedLatency {
+			return boundedLatency{of(r.Response), isOnlyBound(r.Ops, of(r.Response))}
+		},
+	}
 }
 
 // tabulate returns the cells of a table, with its headings first.

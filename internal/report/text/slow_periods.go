@@ -16,8 +16,10 @@ import (
 // A slowPeriod is a time in which requests were slow, with one text for each cause.
 type slowPeriod struct {
 	run.Span
-	when   string
-	causes []string
+	when     string
+	causes   []string
+	entries  []string      // the ids of the timeline's entries that coincide with it
+	slowdown *run.SlowTime // nil if the diagnosis did not see it
 }
 
 // DiagnosisLines returns one line for each cause of each slow period, as in "during f1: disk on n1 (leader), …".
@@ -28,12 +30,11 @@ func DiagnosisLines(r run.Result) (lines []string) {
 		return nil
 	}
 
-	periods := slices.Concat(diagnosedPeriods(r), undiagnosedPeriods(r))
+	periods := slowPeriodsOf(r)
 	if periods == nil || d.Answer == run.NotChecked {
 		return []string{describeWholeRun(d)}
 	}
 
-	slices.SortStableFunc(periods, func(a, b slowPeriod) int { return cmp.Compare(a.Start, b.Start) })
 	for _, p := range periods {
 		for _, cause := range p.causes {
 			lines = append(lines, p.when+": "+cause)
@@ -45,6 +46,16 @@ func DiagnosisLines(r run.Result) (lines []string) {
 		lines = append(lines[:maxLines], fmt.Sprintf("and %d more; see brownout diagnose", len(lines)-maxLines))
 	}
 	return lines
+}
+
+// slowPeriodsOf returns the slow periods of a diagnosed run in time order.
+func slowPeriodsOf(r run.Result) []slowPeriod {
+	if r.Diagnosis.Answer == "" {
+		return nil
+	}
+	periods := slices.Concat(diagnosedPeriods(r), undiagnosedPeriods(r))
+	slices.SortStableFunc(periods, func(a, b slowPeriod) int { return cmp.Compare(a.Start, b.Start) })
+	return periods
 }
 
 // describeWholeRun returns the answer of a diagnosis that lists no slowdown.
@@ -65,8 +76,18 @@ func diagnosedPeriods(r run.Result) (periods []slowPeriod) {
 	type key struct{ when, culprit, node string }
 	listed := map[key]bool{}
 
+	var all []slowPeriod
+	hadImpact := map[string]bool{}
+	spans := entrySpans(r)
 	for _, t := range r.Diagnosis.Slow {
-		p := slowPeriod{Span: run.Span{Start: t.Start, End: t.End}, when: describeWhen(r, t)}
+		p := slowPeriod{Span: run.Span{Start: t.Start, End: t.End}, entries: entriesDuring(spans, t), slowdown: &t}
+		p.when = describeWhen(r, t, p.entries)
+		hadImpact[p.when] = hadImpact[p.when] || t.Answer != run.AnswerNoClientImpact
+		all = append(all, p)
+	}
+
+	for _, p := range all {
+		t := *p.slowdown
 		add := func(s run.Suspect, text string) {
 			if k := (key{p.when, s.Culprit, s.Node}); !listed[k] {
 				listed[k] = true
@@ -75,9 +96,7 @@ func diagnosedPeriods(r run.Result) (periods []slowPeriod) {
 		}
 
 		// A slow node that clients did not wait for is no news next to one that they did wait for.
-		isBesideSlowdown := t.Answer == run.AnswerNoClientImpact && slices.ContainsFunc(r.Diagnosis.Slow,
-			func(x run.SlowTime) bool { return x.Answer != t.Answer && describeWhen(r, x) == p.when })
-		if isBesideSlowdown {
+		if t.Answer == run.AnswerNoClientImpact && hadImpact[p.when] {
 			continue
 		}
 
@@ -105,8 +124,8 @@ func describeShare(t run.SlowTime, s run.Suspect) string {
 }
 
 // describeWhen names the timeline entries during which a slowdown occurred, or else its time and phase.
-func describeWhen(r run.Result, t run.SlowTime) string {
-	if ids := EntriesDuring(r, t); ids != nil {
+func describeWhen(r run.Result, t run.SlowTime, ids []string) string {
+	if ids != nil {
 		when := "during " + abbreviateIDs(ids, ", ")
 		if slowRecovery(r).Overlap(run.Span{Start: t.Start, End: t.End}) > 0 {
 			when += " and recovery"
@@ -158,10 +177,10 @@ func entrySpans(r run.Result) (spans []entrySpan) {
 	return spans
 }
 
-// EntriesDuring returns the ids of the faults, load changes and actions that coincide with much of a slowdown.
-func EntriesDuring(r run.Result, t run.SlowTime) (ids []string) {
+// entriesDuring returns the ids of the faults, load changes and actions that coincide with much of a slowdown.
+func entriesDuring(spans []entrySpan, t run.SlowTime) (ids []string) {
 	slow := run.Span{Start: t.Start, End: t.End}
-	for _, e := range entrySpans(r) {
+	for _, e := range spans {
 		coincides := 3*e.Overlap(slow) > min(e.Length(), slow.Length())
 		if coincides && !slices.Contains(ids, e.id) {
 			ids = append(ids, e.id)
@@ -198,27 +217,28 @@ func undiagnosedPeriods(r run.Result) (periods []slowPeriod) {
 	unknown := []string{"unknown, too brief or too irregular to diagnose"}
 
 	var covered []string
+	spans := entrySpans(r)
 	recovery := slowRecovery(r)
 	for _, t := range r.Diagnosis.Slow {
 		if t.Answer == run.AnswerNoClientImpact {
 			continue
 		}
-		covered = append(covered, EntriesDuring(r, t)...)
+		covered = append(covered, entriesDuring(spans, t)...)
 		if recovery.Overlap(run.Span{Start: t.Start, End: t.End}) > 0 {
 			recovery = run.Span{}
 		}
 	}
 
-	spans := entrySpans(r)
 	for _, p := range r.Periods {
 		first := slices.IndexFunc(spans, func(e entrySpan) bool { return e.id == p.ID })
 		medianRose, tailRose := compareWithBaseline(r, p.Ops, p.ReadWriteLatency)
 		if first >= 0 && !slices.Contains(covered, p.ID) && (medianRose || tailRose) {
-			periods = append(periods, slowPeriod{spans[first].Span, "during " + p.ID, unknown})
+			during := slowPeriod{Span: spans[first].Span, when: "during " + p.ID, causes: unknown, entries: []string{p.ID}}
+			periods = append(periods, during)
 		}
 	}
 	if recovery.Length() > 0 {
-		periods = append(periods, slowPeriod{recovery, "during recovery", unknown})
+		periods = append(periods, slowPeriod{Span: recovery, when: "during recovery", causes: unknown})
 	}
 	return periods
 }

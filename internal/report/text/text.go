@@ -351,11 +351,9 @@ func detailedColumns(r run.Result, isWide bool) []latencyColumn {
 		return latencyColumns(r)
 	}
 
-	count := func(heading string, of func(run.Ops) int64) latencyColumn {
-		return latencyColumn{heading, 0, func(row intervalRow) string { return FormatIfMeasured(row.Ops, of(row.Ops)) }}
-	}
+	count := func(heading string, of func(run.Ops) int64) latencyColumn { return countColumn(heading, 0, of) }
 	columns := []latencyColumn{
-		{"rate/s", 0, func(row intervalRow) string { return FormatIfMeasured(row.Ops, row.Rate) }},
+		{heading: "rate/s", cell: func(row intervalRow) string { return FormatIfMeasured(row.Ops, row.Rate) }},
 		percentileColumn("p50", func(q run.Quantiles) int64 { return q.P50 }),
 		percentileColumn("p90", func(q run.Quantiles) int64 { return q.P90 }),
 		percentileColumn("p99", func(q run.Quantiles) int64 { return q.P99 }),

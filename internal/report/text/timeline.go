@@ -18,6 +18,7 @@ type timelineEntry struct {
 	mark       run.Bit // whether it took effect, for [VerdictSymbol]
 	label      string
 	timing     string
+	requested  string   // set if the notes may lack the requested parameters
 	notes      []string // for the short screen; the first is the measurement
 	details    []string // replace the notes in the other views
 	recovery   int64    // the recovery time in ns, or -1 if there is none
@@ -83,6 +84,9 @@ func newFaultEntry(r run.Result, f run.Fault) timelineEntry {
 		recovery: -1,
 	}
 	requested := "requested " + joinNonEmpty(" ", formatRequestedOrNothing(f), FormatPlannedStart(f))
+	if !WasInjected(f) || f.Bit != run.EffectVerified {
+		e.requested = withLabel("requested ", FormatRequested(f.Kind, NonDefaultParams(f.Kind, f.Requested)))
+	}
 	if !WasInjected(f) {
 		e.details = append([]string{requested, f.Explanation()}, describeTrigger(f.Trigger)...)
 		return e

@@ -202,7 +202,7 @@ export function draw(data, chart, at) {
 		scales: { x: { time: false, range: timed ? [data.start, data.end] : undefined }, y: vertical(chart) },
 		axes: axes(chart),
 		series: [
-			{ label: timed ? "time" : "percentile", value: (_u, v) => (v === null ? "–" : timed ? clock(v) : shareName(v)) },
+			{ label: timed ? "time" : "percentile", value: (_u, v) => (v === null ? "" : timed ? clock(v) : shareName(v)) },
 			...chart.lines.map((line, i) => ({
 				label: line.text,
 				stroke: lineColour(line.colour),
@@ -212,7 +212,7 @@ export function draw(data, chart, at) {
 				fill: chart.stack ? lineColour(line.colour) : undefined,
 				points: { show: (!chart.stack || values[i].includes(null)) && values[i].filter((v) => v !== null).length < 40, size: 4 },
 				/** @type {uPlot.Series.Value} */
-				value: (_u, _v, _s, at) => (at === null || at === undefined ? "–" : valueAt(chart, line, at)),
+				value: (_u, _v, _s, at) => (at === null || at === undefined || line.values[at] === null ? "" : valueAt(chart, line, at)),
 			})),
 		],
 		hooks: {

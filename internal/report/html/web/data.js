@@ -2,7 +2,7 @@
 // type checker alone and is no part of the page.
 
 /**
- * @typedef {{start: number, end: number, text: string, short?: string}} Band a phase or a fault
+ * @typedef {{start: number, end: number, text: string, name?: string, short?: string}} Band a phase or a fault
  * @typedef {{at: number, text: string, kind: string}} Mark an instant at which something happened
  * @typedef {{text: string, values: (number | null)[], colour: number, dash?: number, bounds?: number[]}} Line
  * @typedef {{start: number, end: number, value: number, text: string, verdict: string, colour: number, off?: "above" | "below" | "after"}} Limit

@@ -63,7 +63,7 @@ function pack(lane, items, kind, first, most) {
 }
 
 /**
- * Fills the lane above a chart. Named faults get their ids; the main chart also has their full names and the marks,
+ * Fills the lane above a chart. Named faults get their ids; the main chart also has their short names and the marks,
  * if a few rows hold them. The list of events has every mark.
  * @param {HTMLElement} lane as wide as the plot
  * @param {Data} data
@@ -76,14 +76,14 @@ export function labelTimes(lane, data, full) {
 	const x = (t) => room * Math.min(Math.max((t - data.start) / (data.end - data.start || 1), 0), 1);
 	const faults = data.faults.filter((f) => f.text).toSorted((a, b) => a.start - b.start);
 	/** @param {boolean} long */
-	const items = (long) => faults.map((f) => ({ from: x(f.start), to: x(f.end), text: long ? f.text : (f.short ?? f.text), title: f.text }));
-	let rows = (full && pack(lane, items(true), "fault", 0, 4)) || pack(lane, items(false), "fault", 0, Infinity);
+	const items = (long) => faults.map((f) => ({ from: x(f.start), to: x(f.end), text: (long ? f.name : f.short) ?? f.text, title: f.text }));
+	let rows = (full && pack(lane, items(true), "fault", 0, 2)) || pack(lane, items(false), "fault", 0, Infinity);
 	if (full) {
 		const marks = data.marks.toSorted((a, b) => a.at - b.at).map((m) => {
 			const text = `${m.kind === "leader" ? "★ " : ""}${m.text}`;
 			return { from: x(m.at), to: x(m.at), text, title: text };
 		});
-		rows += pack(lane, marks, "instant", rows, 4);
+		rows += pack(lane, marks, "instant", rows, Number(lane.parentElement?.dataset.markRows ?? 4));
 	}
 	lane.style.height = `${rows * rowHeight}px`;
 }

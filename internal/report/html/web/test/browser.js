@@ -26,6 +26,7 @@ async function use(page, say) {
 	const legend = page.locator("#response .u-value").first();
 	const chart = page.locator("#response .u-over");
 	const before = await legend.textContent();
+	if (/[–:]/.test(await page.locator("#response .u-legend").innerText())) say("the legend shows empty values");
 	await chart.hover({ position: { x: 60, y: 40 } });
 	const hovered = await legend.textContent();
 	if (hovered === before) say("the mouse over the chart shows no value");
@@ -46,8 +47,12 @@ async function navigate(page, say) {
 	const links = await page.locator("nav a").evaluateAll((all) => all.map((a) => a.getAttribute("href")));
 	const sections = await page.locator("main > section[id]:not(#conflicts)").evaluateAll((all) => all.map((s) => `#${s.id}`));
 	if (links.join() !== sections.join()) say(`the navigation has ${links}, and the page ${sections}`);
-	const ids = await page.locator(".broken .id").allTextContents();
+	const ids = await page.locator(".faults .id").allTextContents();
 	const labels = (await page.locator("#response .label.fault").allTextContents()).map((text) => text.split(" ")[0]);
+	const targets = await page.locator(".faults a").evaluateAll((all) => all.map((a) => a.getAttribute("href") ?? ""));
+	for (const target of new Set(targets)) {
+		if (!(await page.locator(target).isVisible())) say(`the table of faults leads to ${target}, which is not shown`);
+	}
 	if (ids.length === 0 || ids.toSorted().join() !== labels.toSorted().join()) say(`the list has the faults ${ids}, and the chart ${labels}`);
 }
 
