@@ -204,7 +204,7 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 		d.Suspects = append(d.Suspects, t.Suspects...)
 		if worst == nil || f.severity() > worst.severity() {
 			worst = f
-			d.Answer, d.Text, d.Brief = t.Answer, t.Text, briefSummary(t)
+			d.Answer, d.Text, d.Brief = t.Answer, t.Text, briefSummary(t, f.dividedTime())
 		}
 	}
 	if whole != nil && worst == nil {

@@ -176,7 +176,7 @@ func (f *finding) concludeInspection(d *run.Diagnosis, resources []*row) {
 	observed := fmt.Sprintf(" (observed for %s, no baseline)", quantity.Time(f.Length()))
 	if len(d.Suspects) > 0 {
 		d.Answer = run.AnswerSingleCause
-		d.Text = d.Suspects[0].Describe() + listFurtherSuspects(d.Suspects) + observed
+		d.Text = d.Suspects[0].Describe() + listFurtherSuspects(d.Suspects, f.dividedTime()) + observed
 		return
 	}
 

@@ -47,12 +47,20 @@ func (f *finding) summaryText(t run.SlowTime) string {
 	if t.Answer == run.AnswerNoClientImpact {
 		return t.Suspects[0].Describe() + ", with no client impact: " + firstEvidence(t.Suspects[0])
 	}
-	return briefSummary(t) + "; " + impact
+	return briefSummary(t, f.dividedTime()) + "; " + impact
+}
+
+// dividedTime names the time that f's table divides.
+func (f *finding) dividedTime() string {
+	if f.before == nil {
+		return "a request's time"
+	}
+	return "the added latency"
 }
 
 // briefSummary returns the causes of a slowdown with the strongest evidence. It returns "" if the slowdown has no known
-// cause or no client impact.
-func briefSummary(t run.SlowTime) string {
+// cause or no client impact. whole names the time of which the causes have their shares.
+func briefSummary(t run.SlowTime, whole string) string {
 	if len(t.Suspects) == 0 || t.Answer == run.AnswerNoClientImpact {
 		return ""
 	}
@@ -60,19 +68,19 @@ func briefSummary(t run.SlowTime) string {
 	text := t.Suspects[0].Describe() + ": " + firstEvidence(t.Suspects[0])
 	for _, r := range t.Table {
 		if r.State == run.Unexplained && r.Culprit == "" && r.Share > 0.5 {
-			text += ", but " + formatPercent(r.Share) + " of the time is unattributed"
+			text += ", but " + formatPercent(r.Share) + " of " + whole + " is unattributed"
 		}
 	}
-	return text + listFurtherSuspects(t.Suspects)
+	return text + listFurtherSuspects(t.Suspects, whole)
 }
 
-// listFurtherSuspects returns a clause for each suspect after the first, with its share.
-func listFurtherSuspects(suspects []run.Suspect) (text string) {
+// listFurtherSuspects returns a clause for each suspect after the first, with its share of whole.
+func listFurtherSuspects(suspects []run.Suspect, whole string) (text string) {
 	const maxListed = 4
 	for _, s := range suspects[1:min(len(suspects), maxListed)] {
 		text += "; also " + s.Describe()
 		if s.Share != nil {
-			text += ", " + formatPercent(*s.Share)
+			text += ", " + formatPercent(*s.Share) + " of " + whole
 		}
 	}
 	return text
