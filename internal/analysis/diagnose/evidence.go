@@ -87,7 +87,7 @@ func (o *Observations) describeCause(f *finding, rows []*row) run.Suspect {
 	if n := f.now.nodes[s.Node]; n != nil {
 		s.Role = n.role
 	}
-	return o.withLeaderRemedy(s.WithRemedy(), f.now)
+	return o.withLeaderRemedy(s, f.now)
 }
 
 // farEndOf returns the other end of the slow link in the given rows, or "" if several links of their node are slow.

@@ -36,10 +36,11 @@ func (f *finding) chooseRemedy(s *run.Suspect, r *row) {
 		s.Remedy, s.Command = program.Action, program.Command
 	}
 
+	isFilledByOthers := r.state == run.OnLink && r.loadsHost
 	switch {
 	case s.Queue == run.QueueLock && s.Behind == run.BehindFsync:
 		s.Remedy = remedySplitLock
-	case s.Queue == run.QueueBandwidth:
+	case s.Queue == run.QueueBandwidth, isFilledByOthers:
 		s.Remedy = remedySendLess
 	case s.Remedy == "" && s.Culprit == run.CulpritCPU && isOwnWork:
 		s.Remedy = remedyComputeLess
@@ -129,14 +130,18 @@ var leaderRemedies = map[string]string{
 	run.CulpritBackground: "run it on followers first",
 }
 
-// withLeaderRemedy adds the advice that only fits a replicated store to the remedy of a suspect. It does so
-// only if the suspect is a leader with followers, and the store itself said so: in any other system, the role is a
+// withLeaderRemedy completes the remedy of a suspect, and adds the advice that only fits a replicated store. It adds
+// that only if the suspect is a leader with followers, and the store itself said so: in any other system, the role is a
 // guess from the traffic.
 func (o *Observations) withLeaderRemedy(s run.Suspect, a *timeBreakdown) run.Suspect {
+	// A link has a remedy of its own if the problem is not its length, but its bandwidth or a socket's setting.
+	distanceIsIrrelevant := s.Culprit == run.CulpritNetwork && s.Remedy != ""
+	s = s.WithRemedy()
+
 	leaderIsKnown := len(o.leaderEvents) > 0 || o.nodes[s.Node]["runtime.raft_role"] != nil
 	advice := leaderRemedies[s.Culprit]
 	followsLeader := s.Grew == run.FactorCount || s.Shared || s.Partition
-	if advice == "" || s.Role != roleLeader || followsLeader {
+	if advice == "" || s.Role != roleLeader || followsLeader || distanceIsIrrelevant {
 		return s
 	}
 

@@ -127,3 +127,26 @@ func TestLeaderRemedyIsAddedOnlyIfMovingTheLeaderHelps(t *testing.T) {
 		assertEqual(t, tt.name, o.withLeaderRemedy(s, clusterBreakdown(1, nil)).Remedy, tt.want)
 	}
 }
+
+func TestOnlyALongLinkGetsTheAdviceToMoveCloser(t *testing.T) {
+	o := &Observations{nodes: map[string]nodeMetrics{"n1": {"runtime.raft_role": gaugeFrom(0, 2)}}}
+	for _, tt := range []struct {
+		name       string
+		row        row
+		suspect    run.Suspect
+		wantCloser bool
+	}{
+		{name: "a delay", wantCloser: true},
+		{name: "a queue that probes measured", suspect: run.Suspect{Queueing: run.Queueing{Queue: run.QueueBandwidth}}},
+		{name: "congestion that the tracer measured", suspect: run.Suspect{Remedy: remedySendLess}},
+		{name: "traffic of other processes", row: row{loadsHost: true}},
+	} {
+		s, r := tt.suspect, tt.row
+		s.Culprit, s.Node, s.Role = run.CulpritNetwork, "n1", roleLeader
+		r.state = run.OnLink
+		f := findingBetween(nil, clusterBreakdown(1, nil))
+
+		f.chooseRemedy(&s, &r)
+		assertEqual(t, tt.name, strings.Contains(o.withLeaderRemedy(s, f.now).Remedy, "closer"), tt.wantCloser)
+	}
+}
