@@ -130,6 +130,8 @@ type Bottleneck struct {
 	Remedy   string   `json:"remedy,omitempty"` // the usual mitigation for the root cause; see [RemedyFor]
 	// Command is a shell command that shows the same cause on a production host.
 	Command string `json:"command,omitempty"`
+	// Nodes lists all followers that have the cause at the same time, if there are several. Node is one of them.
+	Nodes []string `json:"nodes,omitempty"`
 
 	Window Window `json:"window"`
 	Start  int64  `json:"start_ns"`

@@ -682,6 +682,8 @@ type Suspect struct {
 	Signals  []Signal `json:"signals,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`  // the usual mitigation; see [RemedyFor]
 	Command  string   `json:"command,omitempty"` // a command that shows the same cause on a production host
+	// Nodes lists all followers that have the cause at the same time, if there are several. Node is one of them.
+	Nodes []string `json:"nodes,omitempty"`
 	// Partition is set if the cause is a link that passed nothing, and not one that was slow or lossy.
 	Partition bool `json:"partition,omitempty"`
 	// Grew is the factor that rose, if the cause's time is a number of calls times the time of one call.

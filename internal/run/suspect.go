@@ -1,5 +1,7 @@
 package run
 
+import "strings"
+
 // Describe names a suspect and its place, as in "disk on n1 (leader)". Every report uses these words.
 func (s Suspect) Describe() string {
 	if s.Shared {
@@ -7,11 +9,15 @@ func (s Suspect) Describe() string {
 	}
 
 	text := s.Culprit
-	if s.Node != "" {
-		text += " on " + s.Node
+	nodes, role := s.Node, s.Role
+	if len(s.Nodes) > 1 {
+		nodes, role = strings.Join(s.Nodes, ", "), "followers"
 	}
-	if s.Role != "" && s.Role != s.Node {
-		text += " (" + s.Role + ")"
+	if nodes != "" {
+		text += " on " + nodes
+	}
+	if role != "" && role != nodes {
+		text += " (" + role + ")"
 	}
 
 	switch {

@@ -85,6 +85,7 @@ func (o *Observations) analyzeEpisode(e *row, s run.Span, baselines []run.Span) 
 		isReplica := f.now.nodes[r.node].requestShare < 1 && o.nonReplicaGroups[r.node] == ""
 		if r.state == e.state && isLong && isReplica {
 			r.signals = f.now.evidenceMetrics(r.cause(), nil, f.before)
+			r.followers = f.now.slowFollowers(r, []*timeBreakdown{f.now}, f.before)
 			f.hidden = r
 			return f
 		}

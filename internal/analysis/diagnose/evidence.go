@@ -55,6 +55,7 @@ func (o *Observations) suspects(f *finding) []run.Suspect {
 func (o *Observations) describeCause(f *finding, rows []*row) run.Suspect {
 	r := rows[0]
 	s := run.Suspect{Culprit: r.culprit(), Node: r.node, Peer: r.peer, Shared: r.isShared, Onset: f.Start, End: f.End}
+	s.Nodes = r.followers
 	if r.active.Length() > 0 {
 		s.Onset, s.End = r.active.Start, r.active.End
 	}

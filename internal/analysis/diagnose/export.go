@@ -21,6 +21,7 @@ func (f *finding) bottleneck(suspects []run.Suspect, window run.Window) *run.Bot
 
 	s := suspects[0]
 	b.Culprit, b.Node, b.Role, b.Peer, b.Shared = s.Culprit, s.Node, s.Role, s.Peer, s.Shared
+	b.Nodes = s.Nodes
 	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
 	b.Text = s.Describe() + ": " + firstEvidence(s)
 	if s.Share != nil {

@@ -132,6 +132,33 @@ func (a *timeBreakdown) originOf(rows []*row, base *timeBreakdown) *row {
 	return origin
 }
 
+// slowFollowers returns the followers that waited in r's state about as long as r's node, in at least half of the time
+// slices in seenIn. It returns nil unless there are several, and r's node is one of them.
+func (a *timeBreakdown) slowFollowers(r *row, seenIn []*timeBreakdown, base *timeBreakdown) (followers []string) {
+	waitAt := func(node string) (ns float64, slowSlices int) {
+		for _, slice := range seenIn {
+			if w := slice.addedWait(delaySite{state: r.state, node: node}, base); w != nil && w.standsOut {
+				ns += w.ownNS
+				slowSlices++
+			}
+		}
+		return ns, slowSlices
+	}
+
+	own, _ := waitAt(r.node)
+	for _, node := range a.nodeNames {
+		ns, slowSlices := waitAt(node)
+		isSimilar := ns > similarWaitShare*own && 2*slowSlices >= len(seenIn)
+		if isSimilar && a.nodes[node].role == roleFollower {
+			followers = append(followers, node)
+		}
+	}
+	if len(followers) < 2 || !slices.Contains(followers, r.node) || r.isShared {
+		return nil
+	}
+	return followers
+}
+
 // coverAllFollowers reports whether there are several followers, and one of the rows stands out at each of them.
 func (a *timeBreakdown) coverAllFollowers(rows []*row) bool {
 	followers := 0
@@ -240,6 +267,7 @@ func estimateRows(whole *timeBreakdown, parts []timeSlice, base *timeBreakdown) 
 			s.isShared = r.isShared
 		}
 		s.signals = whole.evidenceMetrics(s.cause(), s.seenIn, base)
+		s.followers = whole.slowFollowers(&s.row, s.seenIn, base)
 		s.noteLackOfBandwidth()
 		rows = append(rows, new(s.row))
 	}

@@ -123,3 +123,38 @@ func TestRowsCoverTheFollowersOnlyIfEachOfSeveralHasOne(t *testing.T) {
 	delete(cluster.nodes, "n3")
 	assertEqual(t, "the only follower", cluster.coverAllFollowers(rows), false)
 }
+
+func TestSuspectNamesAllFollowersThatAreSlowTogether(t *testing.T) {
+	type waits [3]float64 // of n1, n2 and n3 in one time slice, in ms
+	for _, tt := range []struct {
+		name, meter string
+		slices      []waits
+		want        string
+	}{
+		{"both followers", fsyncCallMeter, []waits{{0, 30, 31}}, "disk on n2, n3 (followers)"},
+		{"one follower", fsyncCallMeter, []waits{{0, 30, 0}}, "disk on n2 (follower)"},
+		{"a far shorter wait", fsyncCallMeter, []waits{{0, 30, 11}}, "disk on n2 (follower)"},
+		{"a brief wait", fsyncCallMeter, []waits{{0, 30, 0}, {0, 30, 0}, {0, 30, 29}}, "disk on n2 (follower)"},
+		{"all nodes", fsyncCallMeter, []waits{{30, 30, 30}}, "disk on n1 (leader)"},
+		{"each is the slowest once", quotaMeter, []waits{{0, 30, 25}, {0, 25, 30}}, "throttling on n2, n3 (followers)"},
+	} {
+		base := clusterBreakdown(1e6, nil)
+		var parts []*timeBreakdown
+		for _, ms := range tt.slices {
+			measured := measurementsByMeter{}
+			for i, node := range base.nodeNames {
+				measured[[2]string{node, tt.meter}] = waitMeasurement(ms[i] * 1e6)
+			}
+			parts = append(parts, clusterBreakdown(31e6, measured))
+		}
+
+		f := findingBetween(base, parts[0])
+		f.estimated = estimateRows(f.now, fitSlices(parts, base, nil), base)
+		f.fillTable()
+		suspects := new(Observations).suspects(f)
+
+		assertEqual(t, tt.name+": causes", len(suspects), 1)
+		assertEqual(t, tt.name, suspects[0].Describe(), tt.want)
+		assertEqual(t, tt.name+": bottleneck", f.bottleneck(suspects, run.WholeRun).Nodes, suspects[0].Nodes)
+	}
+}

@@ -67,7 +67,7 @@ func TestEachSpecialRuleDecidesARecordedRun(t *testing.T) {
 		// Traced requests that were fast do not explain an outage.
 		"crash": "down on n3 0.9",
 		// The slow fsyncs of throttled replicas are an effect.
-		"throttled-majority": "throttling on n5 0.4; throttling on n2 0.4",
+		"throttled-majority": "throttling on n2, n3, n5 (followers) 0.4",
 		// Starved threads have slow fsyncs.
 		"starved-nodes": "cpu on n1 0.6 | cpu on the host 0.6",
 	} {

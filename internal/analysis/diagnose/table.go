@@ -37,6 +37,8 @@ type row struct {
 	loadsHost      bool    // the state, such as memory reclaim, also takes the host's CPUs and disk
 	utilization    float64 // of the resource, 0..1
 
+	followers []string // all followers with a similar wait at the same time, if there are several and node is one
+
 	signals []run.Signal    // the meters' evidence
 	notes   []string        // further evidence
 	traced  *siteDelay      // the tracer's evidence; may be nil
@@ -72,6 +74,10 @@ func (r *row) isInTail() bool { return 2*r.tailNS > r.ownNS }
 func (r *row) hasSameCause(other *row) bool {
 	if r.trigger != nil || other.trigger != nil {
 		return r.trigger == other.trigger
+	}
+	sharesFollowers := slices.Contains(r.followers, other.node) || slices.Contains(other.followers, r.node)
+	if r.state == other.state && sharesFollowers {
+		return true
 	}
 	if r.state == run.OnLink && other.state == run.OnLink {
 		return r.node == other.node || r.peer == other.node || r.node == other.peer

@@ -31,7 +31,7 @@ func HasBaseline(t run.SlowTime) bool {
 func BottleneckAsSuspect(b run.Bottleneck) run.Suspect {
 	return run.Suspect{
 		Culprit: b.Culprit, Node: b.Node, Role: b.Role, Peer: b.Peer, Shared: b.Shared, Evidence: b.Evidence,
-		Remedy: b.Remedy, Command: b.Command,
+		Remedy: b.Remedy, Command: b.Command, Nodes: b.Nodes,
 	}
 }
 
