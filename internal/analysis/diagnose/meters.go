@@ -73,10 +73,7 @@ var stateMeters = []stateMeter{
 	{
 		state: run.InDisk, name: "fsync latency", unit: "ns",
 		explanation: "mean duration of one fsync call, without queueing",
-		read: func(w nodePeriod) measurement {
-			return firstKnown(w.readTimedCalls("device.fsync"), w.readTimedCalls("kernel.fsync"),
-				w.readSampledThreads("threads.in_fsync").withWaitPerRequest(w))
-		},
+		read:        readFsyncs,
 	},
 	{
 		state: run.InDisk, name: "threads blocked in file I/O", unit: "count",
@@ -229,6 +226,37 @@ func readThrottled(w nodePeriod) measurement {
 		r.utilization = max(r.utilization, min(hit/periods, 1))
 	}
 	return r
+}
+
+// readFsyncs prefers the store's own timer, which times the fsyncs that requests wait for. That timer misses a call
+// that has not returned, and calls on other files, such as the one that records a vote. The kernel sees those too.
+func readFsyncs(w nodePeriod) measurement {
+	own := w.readTimedCalls("device.fsync")
+	all := firstKnown(w.readTimedCalls("kernel.fsync"), w.readSampledThreads("threads.in_fsync").withWaitPerRequest(w))
+
+	const minTimedShare = 0.1
+	missesLongCalls := all.utilization >= minMainShare && own.threadTime < minTimedShare*all.threadTime
+	if !missesLongCalls {
+		return firstKnown(own, all)
+	}
+	all.value = max(all.value, w.fsyncInProgress())
+	return all
+}
+
+// fsyncInProgress returns a lower bound, in ns, on the fsync that was in progress in the middle of the period. That
+// call may outlast a time slice.
+func (p nodePeriod) fsyncInProgress() float64 {
+	returned := p.series("kernel.fsync_count")
+	if returned == nil {
+		return 0
+	}
+	for _, s := range returned.spansWithoutGrowth(p.Widen(maxSampleGap)) {
+		if s.Contains(p.Start + p.Length()/2) {
+			ns, _ := p.series("kernel.fsync_ns").growth(s.Start, s.End)
+			return min(ns, float64(s.Length()))
+		}
+	}
+	return 0
 }
 
 func readFileIO(w nodePeriod) measurement {

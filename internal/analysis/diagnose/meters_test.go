@@ -170,3 +170,23 @@ func TestWaitAtABreakpointIsDividedAmongOneClassWithoutSamplingNoise(t *testing.
 		assertEqual(t, "reading", w.readHeld(kindHeld), sampledMeasurement(threads, utilization, threads*20e6))
 	}
 }
+
+func TestFsyncsThatTheStoreDoesNotTimeAreReadFromTheKernel(t *testing.T) {
+	for _, tt := range []struct {
+		name                    string
+		ownNS, kernelNS, wantNS float64 // in one call per second
+	}{
+		{"the store times no slow call", 1e6, 900e6, 900e6},
+		{"the store times a part of the slow calls", 100e6, 900e6, 100e6},
+		{"other calls take little time", 1e6, 200e6, 1e6},
+	} {
+		o := &Observations{nodes: map[string]nodeMetrics{"n1": {
+			"device.fsync_ns":    constantRateCounter(tt.ownNS),
+			"device.fsync_count": constantRateCounter(1),
+			"kernel.fsync_ns":    constantRateCounter(tt.kernelNS),
+			"kernel.fsync_count": constantRateCounter(1),
+		}}}
+		p := &period{observed: o, Span: run.Span{Start: 2e9, End: 4e9}, requestRate: 1e-7, classRequestRate: 1e-7}
+		assertEqual(t, tt.name, readFsyncs(nodePeriod{p, "n1"}).value, tt.wantNS)
+	}
+}
