@@ -19,6 +19,18 @@ func (e *Evidence) activities(culprit string, s run.Span) (out []storeActivity) 
 	return out
 }
 
+// Recoveries returns the spans near s in which a node logged that it replayed its log or loaded its data. It leaves out
+// a step during which another node was elected: a store logs that it is ready only after the wait for a leader.
+func (e *Evidence) Recoveries(node string, s run.Span) []run.Span {
+	if e == nil {
+		return nil
+	}
+	isElsewhere := func(a storeActivity) bool { return a.node != node }
+	return spansOf(slices.DeleteFunc(e.activities(run.CulpritRecovery, s), func(step storeActivity) bool {
+		return isElsewhere(step) || slices.ContainsFunc(e.elections(step.Span), isElsewhere)
+	}))
+}
+
 func spansOf(all []storeActivity) (spans []run.Span) {
 	for _, a := range all {
 		spans = append(spans, a.Span)
@@ -172,7 +184,7 @@ const (
 )
 
 // findElection finds leader changes that clients waited for. If the old leader lost its quorum or was shut down, the
-// trigger is named after that.
+// trigger is named after that, unless the elections kept failing after its restart.
 func (w *windowAnalysis) findElection() *Trigger {
 	won := w.elections(run.Span{Start: w.Start, End: w.End + second/4})
 	if len(won) == 0 {
@@ -202,11 +214,40 @@ func (w *windowAnalysis) findElection() *Trigger {
 		t.Evidence[0] = t.Node + " logged a lost quorum, and " + t.Evidence[0]
 	}
 	shutdown := run.Span{Start: waits[0].Start, End: first.End + maxShutdownTime}
-	if slices.ContainsFunc(w.events().exits[t.Node], shutdown.Contains) {
+	exited := slices.ContainsFunc(w.events().exits[t.Node], shutdown.Contains)
+	if exited && !w.isStuckAfterRestart(t.Node, run.Span{Start: waits[0].Start, End: first.End}) {
 		t.Culprit = run.CulpritDown
 		t.Evidence[0] = t.Node + " exited, and " + t.Evidence[0]
 	}
 	return t
+}
+
+// Limits of an ordinary failover, which may include a rejected candidate and a split vote.
+const (
+	maxFailedElections = 2 // of one node
+	maxFailoverTime    = 10 * second
+)
+
+// isStuckAfterRestart reports whether the cluster stayed without a leader for longer than a failover explains, although
+// the old leader was running again.
+func (e *Evidence) isStuckAfterRestart(oldLeader string, leaderless run.Span) bool {
+	restarts := slices.DeleteFunc(slices.Clone(e.events().starts[oldLeader]), func(t int64) bool {
+		return !leaderless.Contains(t)
+	})
+	if len(restarts) == 0 {
+		return false
+	}
+
+	sinceRestart := run.Span{Start: slices.Max(restarts), End: leaderless.End}
+	failed := map[string]int{}
+	mostFailed := 0
+	for _, a := range e.activities(run.CulpritElection, sinceRestart) {
+		if !a.ended {
+			failed[a.node]++
+			mostFailed = max(mostFailed, failed[a.node])
+		}
+	}
+	return mostFailed > maxFailedElections || sinceRestart.Length() > maxFailoverTime
 }
 
 // elections returns the elections that ended in a period, from the logs and from the roles that the nodes reported.

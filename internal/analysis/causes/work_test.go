@@ -175,6 +175,12 @@ func TestElectionIsNamedAfterWhatHappenedToTheOldLeader(t *testing.T) {
 	exited := func(ms int64) windowChange {
 		return func(q *windowAnalysis) { q.events().exits["n1"] = []int64{ms * millisecond} }
 	}
+	failed := func(times int) windowChange {
+		lost := activity("election", "n3", 5000, 5000)
+		lost.ended = false
+		return withLoggedWork(slices.Repeat([]storeActivity{lost}, times)...)
+	}
+	restarted := func(q *windowAnalysis) { q.events().starts["n1"] = []int64{4800 * millisecond} }
 	const election = "election n1 possible"
 	checkTriggers(t, []triggerCase{
 		{
@@ -195,6 +201,19 @@ func TestElectionIsNamedAfterWhatHappenedToTheOldLeader(t *testing.T) {
 		{"an earlier one", stalled(elected, withLogLine("lost quorum", "n1", 4249)), election, ""},
 		{"a follower's", stalled(elected, withLogLine("lost quorum", "n3", 4600)), election, ""},
 		{"a shutdown", stalled(elected, exited(7499)), "down n1 possible", "n1 exited, and n2"},
+		{"a split vote after a restart", stalled(elected, exited(4500), restarted, failed(2)), "down n1 possible", ""},
+		{"failing elections after a restart", stalled(elected, exited(4500), restarted, failed(3)), election, ""},
+		{"failing elections without a restart", stalled(elected, exited(4500), failed(3)), "down n1 possible", ""},
 		{"a later exit", stalled(elected, exited(7500)), election, ""},
 	}, run.CulpritElection, run.CulpritNetwork, run.CulpritDown)
+}
+
+func TestRecoveriesLeaveOutTheWaitForAnotherLeader(t *testing.T) {
+	for winner, want := range map[string]int{"n1": 1, "n2": 0} {
+		logs := withLoggedWork(activity("recovery", "n1", 4500, 5500), activity("recovery", "n3", 4500, 5500))
+		q := newAnalysis(nil, logs, withElections(winner, 5000))
+		if got := q.Recoveries("n1", slowWindow); len(got) != want {
+			t.Errorf("%s was elected: got %v, want %d spans", winner, got, want)
+		}
+	}
 }

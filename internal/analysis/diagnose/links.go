@@ -140,11 +140,12 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 	return links
 }
 
-// wasDown reports whether a node had no process during or close to the period. A node without power also loses packets.
+// wasDown reports whether a node had no process, or one that was not ready yet, during or close to the period. A node
+// without power also loses packets.
 func (p *period) wasDown(node string) bool {
-	return slices.ContainsFunc(p.observed.stalls[node], func(d run.StallData) bool {
-		return d.Kind == run.NodeDown && p.Overlap(run.Span{Start: d.Start - scanWindow, End: d.End + scanWindow}) > 0
-	})
+	isClose := func(s run.Span) bool { return p.Overlap(s.Widen(scanWindow)) > 0 }
+	return slices.ContainsFunc(nodePeriod{p, node}.recordedStalls(run.NodeDown), isClose) ||
+		slices.ContainsFunc(p.observed.restarts[node], func(r restart) bool { return isClose(r.Span) })
 }
 
 // anyProcessExited reports whether a node, or a server process on a node, was down during or close to the period. That

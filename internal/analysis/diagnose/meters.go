@@ -35,7 +35,7 @@ const clientRTTName = "round-trip time to the clients"
 var stateMeters = []stateMeter{
 	{
 		state: run.Exited, name: "process down", unit: "share", explanation: "its process exited or was killed",
-		read: func(w nodePeriod) measurement { return w.readRecordedStalls(run.NodeDown) },
+		read: readDown,
 	},
 	{
 		state: run.Exited, name: "server process down", unit: "share", explanation: serverExitExplanation,

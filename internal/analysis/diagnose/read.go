@@ -24,6 +24,7 @@ type Observations struct {
 	statements       map[statementKey]*series   // time in each SQL statement, from the stack samples
 	leaderEvents     []run.Event                // leader change events, in time order
 	stalls           map[string][]run.StallData // periods in which each node was down, stopped, frozen or unreachable
+	restarts         map[string][]restart       // of each node, in time order
 	nonReplicaGroups map[string]string          // the group of each node that is not a replica, by node name
 	requests         []run.RequestSample
 	missingData      []string
@@ -130,11 +131,15 @@ func readRun(fsys fs.FS, table *history.Table, load run.Span) *Observations {
 func (o *Observations) readTelemetry(fsys fs.FS, beforeSample func(t int64)) error {
 	return run.ReadSeries(fsys, func(id run.Series) run.Sink {
 		line := o.seriesOf(id)
+		findAnswer := o.answerFinder(id)
 		if line == nil {
-			return nil
+			return findAnswer
 		}
 		return func(t int64, v float64) {
 			beforeSample(t)
+			if findAnswer != nil {
+				findAnswer(t, v)
+			}
 			line.add(t, v)
 		}
 	})
@@ -176,7 +181,8 @@ func (o *Observations) readEvents(fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
-	o.stalls = restartPeriods(events)
+	o.stalls = map[string][]run.StallData{}
+	o.readRestarts(events)
 	o.nonReplicaGroups = map[string]string{}
 	members := memberships(events)
 	ended := false
@@ -215,29 +221,6 @@ func (o *Observations) readEvents(fsys fs.FS) error {
 		}
 	}
 	return nil
-}
-
-// restartPeriods returns, for each node, the periods from a restart until it was ready. The node still counts as down
-// in them.
-func restartPeriods(events []run.Event) map[string][]run.StallData {
-	out := map[string][]run.StallData{}
-	since := map[string]int64{}
-	served := map[string]bool{}
-	for _, e := range events {
-		start, waiting := since[e.Node]
-		switch {
-		case e.Type == run.NodeStarted && served[e.Node] && !waiting:
-			since[e.Node] = e.T
-		case e.Type == run.NodeReady:
-			served[e.Node] = true
-			if waiting {
-				down := run.StallData{Span: run.Span{Start: start, End: e.T}, Kind: run.NodeDown}
-				out[e.Node] = append(out[e.Node], down)
-				delete(since, e.Node)
-			}
-		}
-	}
-	return out
 }
 
 // memberships returns, for each node, the periods from its start until it left the cluster.

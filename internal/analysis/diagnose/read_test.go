@@ -138,19 +138,6 @@ func TestDowntimeIsIgnoredWhileNodeIsNotAClusterMember(t *testing.T) {
 	}
 }
 
-func TestRestartedNodeIsDownUntilReady(t *testing.T) {
-	var events []run.Event
-	for at, kind := range []run.EventType{
-		run.NodeStarted, run.NodeReady, // the first start is no restart
-		run.NodeOOM, run.NodeStarted, run.NodeOOM, run.NodeStarted, run.NodeReady, // two attempts
-		run.NodeReady, run.NodeStarted, run.NodeReady,
-	} {
-		events = append(events, run.Event{T: int64(at), Type: kind, Node: "n1"})
-	}
-	want := []run.StallData{stallOf(run.NodeDown, run.Span{Start: 3, End: 6}), stallOf(run.NodeDown, run.Span{Start: 8, End: 9})}
-	assertEqual(t, "periods", restartPeriods(events), map[string][]run.StallData{"n1": want})
-}
-
 func TestMembershipLastsFromStartOrJoinUntilLeaving(t *testing.T) {
 	changed := func(kind string) run.Event { return run.Event{Type: run.MemberChanged, Kind: kind} }
 	events := []run.Event{

@@ -91,13 +91,16 @@ const sampleInterval = int64(100e6)
 
 // readRecordedStalls reads the stalls of the given kinds that the supervisor timed.
 func (p nodePeriod) readRecordedStalls(how ...run.StallKind) measurement {
-	var stalls []run.Span
+	return p.measureStalls(p.recordedStalls(how...), p.observed.stalls != nil)
+}
+
+func (p nodePeriod) recordedStalls(how ...run.StallKind) (stalls []run.Span) {
 	for _, d := range p.observed.stalls[p.node] {
 		if slices.Contains(how, d.Kind) {
 			stalls = append(stalls, d.Span)
 		}
 	}
-	return p.measureStalls(stalls, p.observed.stalls != nil)
+	return stalls
 }
 
 // measureStalls returns the measurement for a node that serves no requests during the given spans.

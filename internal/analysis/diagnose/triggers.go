@@ -23,6 +23,10 @@ func (o *Observations) findTriggers(f *finding) []*causes.Trigger {
 func (f *finding) annotate(triggers []*causes.Trigger) {
 	t := &f.table
 	for _, trigger := range triggers {
+		if f.addFailoverToExit(trigger) {
+			continue
+		}
+
 		rows := rowsWhere(t.rows, func(r *row) bool { return r.trigger == nil && f.isDueTo(r, trigger) })
 		others := rowsWhere(t.rows, func(r *row) bool {
 			return r.isCause && !r.isIndirect && r.trigger == nil && !slices.Contains(rows, r)
@@ -47,6 +51,22 @@ func (f *finding) annotate(triggers []*causes.Trigger) {
 			r.trigger = trigger
 		}
 	}
+}
+
+// addFailoverToExit gives the time of a failover to the row of the exit that caused it, and reports whether it did.
+// Clients wait for the failover even if the old leader is back before it ends.
+func (f *finding) addFailoverToExit(trigger *causes.Trigger) bool {
+	t := &f.table
+	exits := rowsWhere(t.rows, func(r *row) bool {
+		return r.state == run.Exited && r.node == trigger.Node && r.trigger == nil && r.isCause
+	})
+	isFailover := trigger.Culprit == run.CulpritDown && slices.Contains(trigger.States, run.Unexplained)
+	if !isFailover || len(exits) == 0 {
+		return false
+	}
+
+	exits[0].ns += t.unattributed()
+	return true
 }
 
 // slowDeviceLatency is the latency of an fsync, in ns, that no load explains.
