@@ -249,7 +249,8 @@ func convertToMapping(s *spec.Spec, n *yamldoc.Node, path string) error {
 		return nil
 	}
 	if n.Kind != yamldoc.Null && !s.AcceptsShape(n) {
-		return fmt.Errorf("%s is %s in this file; expected %s", path, n.Kind, s.DescribeExpected())
+		expected := s.DescribeExpected(scenarioSpec(new(Scenario)).SchemaPath(path))
+		return fmt.Errorf("%s is %s in this file; expected %s", path, n.Kind, expected)
 	}
 
 	mapping := yamldoc.Node{Kind: yamldoc.Mapping, At: n.At}

@@ -119,7 +119,8 @@ func (doc *document) newUnknownPathError(sp *spec.Spec, rest, prefix string) *un
 		name = rest[:i]
 	}
 	after := rest[len(name):]
-	u := &unknownPathError{validFields: "valid fields: " + sp.SummarizeFields()}
+	schemaPath := scenarioSpec(new(Scenario)).SchemaPath(prefix)
+	u := &unknownPathError{validFields: "valid fields: " + sp.SummarizeFields(schemaPath)}
 	add := func(path string) {
 		guess := pathGuess{path: path, displayText: path}
 		if steps, err := scenarioSpec(new(Scenario)).ParsePath(path); err == nil {

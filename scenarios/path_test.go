@@ -129,7 +129,7 @@ func TestSweepVariesAFieldOfAShorthandAndTakesOverridesOfItsOwnFields(t *testing
 func TestHelpDescribesEveryPathOfTheSchema(t *testing.T) {
 	root := DescribeFields("")[0]
 	for _, path := range pathsOfSchema(t) {
-		want := plainPath(strings.ReplaceAll(path, "mine", userKey))
+		want := plainPath(strings.ReplaceAll(path, "mine", spec.UserKey))
 		for _, topic := range []string{path, strings.Replace(path, ".mine.", ".", 1)} {
 			if f, ok := root.find(plainPath(topic)); !ok || f.Doc == "" || plainPath(f.Path) != want {
 				t.Errorf("%s: got the field %q with the description %q", topic, f.Path, f.Doc)

@@ -59,8 +59,8 @@ func fileSpec() *spec.Spec {
 	return whole
 }
 
-// userKey stands for a key that the user chooses, in the path of a [FieldHelp].
-const userKey = "NAME"
+// ScenarioTopic is the topic of "brownout help" for a whole scenario file, and an optional prefix of a field's path.
+const ScenarioTopic = spec.ScenarioTopic
 
 // FieldHelp describes one field of scenario and sweep files.
 type FieldHelp struct {
@@ -75,6 +75,9 @@ type FieldHelp struct {
 
 	InTimeline bool // whether the field is below timeline, where a Name such as exec is the kind of an entry
 }
+
+// Topic returns the argument of "brownout help" that describes the field.
+func (f FieldHelp) Topic() string { return spec.HelpTopic(f.Path) }
 
 // pathIndexRegexp matches a list index, or a placeholder for one.
 var pathIndexRegexp = regexp.MustCompile(`\[[^\]]*\]|\.[0-9]+\b`)
@@ -164,7 +167,8 @@ func describeField(f spec.Field, path string) FieldHelp {
 		help.Fields = append(help.Fields, describeField(inner, spec.JoinPath(path, inner.Name)))
 	}
 	if specForKey := s.UserKeySpec(); specForKey != nil {
-		value := describeField(spec.Optional(userKey, specForKey(userKey)), spec.JoinPath(path, userKey))
+		const key = spec.UserKey
+		value := describeField(spec.Optional(key, specForKey(key)), spec.JoinPath(path, key))
 		if value.Fields == nil {
 			value.Doc = "one entry of " + path + ": " + s.Doc
 		}
@@ -210,7 +214,7 @@ func (f FieldHelp) find(path string) (FieldHelp, bool) {
 		if found, ok := inner.findFromName(path); ok {
 			return found, true
 		}
-		if inner.Name != userKey {
+		if inner.Name != spec.UserKey {
 			continue
 		}
 
@@ -229,7 +233,7 @@ func (f FieldHelp) find(path string) (FieldHelp, bool) {
 // findFromName is like find for a path that begins with the name of f.
 func (f FieldHelp) findFromName(path string) (FieldHelp, bool) {
 	rest, ok := strings.CutPrefix(path+".", strings.ToLower(f.Name)+".")
-	if !ok || f.Name == userKey {
+	if !ok || f.Name == spec.UserKey {
 		return FieldHelp{}, false
 	}
 	return f.find(strings.TrimSuffix(rest, "."))

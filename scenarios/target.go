@@ -332,6 +332,12 @@ func cacheSettings(k kind.Kind) []kind.Setting { return k.CacheSettings }
 // validateConfig validates the settings of a target, individually and in combination.
 func validateConfig(k kind.Kind, config map[string]string) (out []spec.Problem) {
 	mistakes := kind.CheckSettings(k.Settings, config, k.Name)
+	for i, m := range mistakes {
+		if _, isKnown := k.Setting(m.Setting); !isKnown {
+			mistakes[i].Hint = spec.SeeHelp("target.config")
+		}
+	}
+
 	if k.Check != nil {
 		mistakes = append(mistakes, k.Check(config)...)
 	}

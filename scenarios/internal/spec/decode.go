@@ -107,11 +107,12 @@ func (s *Spec) FieldNames() []string {
 	return names
 }
 
-// DescribeExpected returns a description of the content that s allows, for error messages.
-func (s *Spec) DescribeExpected() string {
+// DescribeExpected returns a description of the content that s allows, for error messages. schemaPath is the path of s;
+// see [HelpTopic].
+func (s *Spec) DescribeExpected(schemaPath string) string {
 	switch {
 	case s.Scalar != nil && len(s.Fields) > 0:
-		return s.Scalar.Example + " or fields: " + s.SummarizeFields()
+		return s.Scalar.Example + " or fields: " + s.SummarizeFields(schemaPath)
 	case s.Scalar != nil:
 		return s.Scalar.Example
 	case s.ItemSpec != nil:
@@ -119,30 +120,33 @@ func (s *Spec) DescribeExpected() string {
 	case s.SpecForKey != nil:
 		return "a mapping of names to values"
 	}
-	return "fields: " + s.SummarizeFields()
+	return "fields: " + s.SummarizeFields(schemaPath)
 }
 
 // maxListedFields is the maximum number of fields that an error message lists.
 const maxListedFields = 13
 
-// SummarizeFields lists the fields of s for an error message. It abbreviates a long list.
-func (s *Spec) SummarizeFields() string {
+// SummarizeFields lists the fields of s for an error message, and points to their help. It abbreviates a long list.
+func (s *Spec) SummarizeFields(schemaPath string) string {
 	names := s.FieldNames()
-	if len(names) <= maxListedFields {
-		return strings.Join(names, ", ")
-	}
-	if s.OneOf != nil {
+	list := strings.Join(names, ", ")
+
+	switch {
+	case len(names) <= maxListedFields:
+	case s.OneOf != nil:
 		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(s.OneOf, name) })
-		return strings.Join(names, ", ") + " and " + s.summarizeOneOf()
+		list = strings.Join(names, ", ") + " and " + s.summarizeOneOf()
+	default:
+		const shown = 7
+		list = fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 	}
-	const shown = 7
-	return fmt.Sprintf("%s and %d more (see brownout schema)", strings.Join(names[:shown], ", "), len(names)-shown)
+	return list + " (" + SeeHelp(schemaPath) + ")"
 }
 
 // summarizeOneOf describes the fields of s.OneOf for an error message.
 func (s *Spec) summarizeOneOf() string {
 	if slices.Equal(s.OneOf, FaultKindNames()) {
-		return "a fault such as disk.delay (see brownout help faults)"
+		return "a fault such as disk.delay"
 	}
 	return "one of " + strings.Join(s.OneOf, ", ")
 }
@@ -164,6 +168,7 @@ type Decoder struct {
 	Unused            []Problem    // fields that were decoded, but have no effect
 	EnclosingMappings []MappingRef // mappings around the node that is being decoded, outermost first
 	ForbidsFiles      bool         // set for the input of a control URL, which must not read the host's files
+	schemaPath        string       // path of the node that is being decoded; see [HelpTopic]
 }
 
 // NewDecoder returns a decoder for one file.
@@ -217,7 +222,7 @@ func (d *Decoder) Decode(n *yamldoc.Node, s *Spec, path string) {
 	}
 	switch {
 	case n.Kind == yamldoc.Null:
-		d.addError(path, n.At, 1, LastFieldName(path)+" is empty", "write "+s.DescribeExpected())
+		d.addError(path, n.At, 1, LastFieldName(path)+" is empty", "write "+s.DescribeExpected(d.schemaPath))
 	case n.Kind == yamldoc.Mapping && len(s.Fields) > 0:
 		before := len(d.Errs)
 		d.decodeMapping(n, s, path)
@@ -226,7 +231,7 @@ func (d *Decoder) Decode(n *yamldoc.Node, s *Spec, path string) {
 		}
 	case n.Kind == yamldoc.Mapping && s.SpecForKey != nil:
 		for _, e := range n.Keys {
-			d.Decode(e.Value, s.SpecForKey(e.Key), JoinPath(path, e.Key))
+			d.decodeField(UserKey, e.Value, s.SpecForKey(e.Key), JoinPath(path, e.Key))
 		}
 	case n.Kind == yamldoc.List && s.ItemSpec != nil:
 		d.decodeList(n, s, path)
@@ -251,12 +256,20 @@ func (d *Decoder) Decode(n *yamldoc.Node, s *Spec, path string) {
 			hint = "quote text that contains a colon"
 		}
 		found := fmt.Sprintf("%s is %s", LastFieldName(path), n.Kind)
-		e := d.addError(path, n.At, n.Width(), found+"; expected "+s.DescribeExpected(), hint)
+		e := d.addError(path, n.At, n.Width(), found+"; expected "+s.DescribeExpected(d.schemaPath), hint)
 		if s.Fields != nil {
 			e.shortMsg = found + "; expected a mapping"
 		}
 		d.offerShapeCorrections(n, s, path)
 	}
+}
+
+// decodeField is like Decode for the value of a field. name is the field's name in the schema.
+func (d *Decoder) decodeField(name string, n *yamldoc.Node, s *Spec, path string) {
+	outer := d.schemaPath
+	d.schemaPath = JoinPath(outer, name)
+	d.Decode(n, s, path)
+	d.schemaPath = outer
 }
 
 // runAfterDecode calls s.AfterDecode. It reports the resulting error only if the fields of the mapping decoded without
@@ -373,7 +386,7 @@ func (d *Decoder) decodeMapping(n *yamldoc.Node, s *Spec, path string) {
 			whole.Text += "," + n.Keys[i+1].Key
 			whole.Raw, e.Value = whole.Text, &whole
 		}
-		d.Decode(e.Value, f.Spec, JoinPath(path, e.Key))
+		d.decodeField(f.Name, e.Value, f.Spec, JoinPath(path, e.Key))
 	}
 	for _, f := range s.Fields {
 		_, optional := seen[f.Spec.OptionalWithField]
@@ -384,7 +397,8 @@ func (d *Decoder) decodeMapping(n *yamldoc.Node, s *Spec, path string) {
 	}
 	if len(s.OneOf) > 0 && !slices.ContainsFunc(s.OneOf, func(o string) bool { _, ok := seen[o]; return ok }) &&
 		!d.DecodeFailed(path) {
-		d.addError(path, n.At, n.Width(), "no "+s.OneOfNoun+" in this entry", "add "+s.summarizeOneOf())
+		hint := "add " + s.summarizeOneOf() + " (" + SeeHelp(d.schemaPath) + ")"
+		d.addError(path, n.At, n.Width(), "no "+s.OneOfNoun+" in this entry", hint)
 	}
 }
 

@@ -108,7 +108,7 @@ func (d *Decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *Spec, 
 	if len(d.Errs) > MaxPrintedErrors {
 		return
 	}
-	validFields := "remove it, or use one of the valid fields: " + s.SummarizeFields()
+	validFields := "remove it, or use one of the valid fields: " + s.SummarizeFields(d.schemaPath)
 	ofKind, isKindStated := s.correctionsOfKind(n, path)
 	if isKindStated {
 		d.offerCorrections(validFields, ofKind...)
@@ -384,7 +384,8 @@ func (d *Decoder) reportMissingField(n *yamldoc.Node, f Field, path string) {
 	to := KeyLocation{path, f.Name}
 	d.addError(to.path(), n.At, n.Width(), fmt.Sprintf("%s has no %s", LastFieldName(path), f.Name), "")
 	if f.Spec.Scalar == nil {
-		d.offerCorrections(cmp.Or(f.Spec.HintIfMissing, "add "+f.Name+", with "+f.Spec.DescribeExpected()))
+		expected := f.Spec.DescribeExpected(JoinPath(d.schemaPath, f.Name))
+		d.offerCorrections(cmp.Or(f.Spec.HintIfMissing, "add "+f.Name+", with "+expected))
 		return
 	}
 	words := f.Name + ": " + f.Spec.Scalar.Example

@@ -14,7 +14,7 @@ import (
 
 // ScenarioTopic is the help topic for a whole scenario file. As a prefix, it selects a field that has the name of a
 // command, as in scenario.target.
-const ScenarioTopic = "scenario"
+const ScenarioTopic = scenarios.ScenarioTopic
 
 // maxOtherFields is the number of further fields with the same name that the help of a field lists.
 const maxOtherFields = 6
@@ -58,7 +58,7 @@ func PrintFieldHelp(w io.Writer, topic string) bool {
 		fmt.Fprintln(w, "\nWith the same name:")
 	}
 	for _, other := range others[:min(len(others), maxOtherFields)] {
-		fmt.Fprintf(w, "  %s\n", topicOf(other))
+		fmt.Fprintf(w, "  %s\n", other.Topic())
 	}
 	if len(others) > maxOtherFields {
 		fmt.Fprintf(w, "  and %d more\n", len(others)-maxOtherFields)
@@ -93,7 +93,7 @@ func printInnerFields(w io.Writer, f scenarios.FieldHelp) {
 		inner.Doc, _, _ = strings.Cut(inner.Doc, ". ")
 		PrintHelpRow(w, indent, "  "+inner.Name, describeField(inner))
 	}
-	fmt.Fprintf(w, "\nMore on a field:\n  brownout help %s\n", topicOf(f.Fields[0]))
+	fmt.Fprintf(w, "\nMore on a field:\n  brownout help %s\n", f.Fields[0].Topic())
 }
 
 func describeField(f scenarios.FieldHelp) string {
@@ -106,18 +106,10 @@ func describeField(f scenarios.FieldHelp) string {
 	return f.Doc
 }
 
-// topicOf returns the help topic of a field, in a form that needs no quotes in a shell.
-func topicOf(f scenarios.FieldHelp) string {
-	if f.Path == f.Name {
-		return ScenarioTopic + "." + f.Name
-	}
-	return strings.ReplaceAll(f.Path, "[0]", "")
-}
-
 // PrintFieldPointer points to the scenario field that has the name of a command or a fault family, if there is one.
 func PrintFieldPointer(w io.Writer, name string) {
 	found := scenarios.DescribeFields(name)
 	if found != nil && strings.Count(found[0].Path, ".") <= 1 {
-		fmt.Fprintf(w, "\nFor the scenario field: brownout help %s\n", topicOf(found[0]))
+		fmt.Fprintf(w, "\nFor the scenario field: brownout help %s\n", found[0].Topic())
 	}
 }
