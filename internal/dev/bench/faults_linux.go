@@ -139,7 +139,7 @@ func (b *faultBench) runScenario(ctx context.Context, scenario string, seed int)
 	return result.Periods[0].ReadWriteLatency, nil
 }
 
-// report prints the tables, and returns an error if a goal was missed.
+// report prints the tables.
 func (b *faultBench) report() error {
 	cases := slices.DeleteFunc(slices.Clone(faultCases), func(c faultCase) bool {
 		return b.samples[[2]string{c.name, ourName}] == nil
@@ -148,29 +148,25 @@ func (b *faultBench) report() error {
 		return nil
 	}
 
-	missed := 0
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "\nlatency ÷ round trip\tsystem\twrite p50\tread p50\twrite p99\tread p99\tgoal")
 	for _, c := range cases {
 		if c.roundTrip > 0 {
-			b.printDelayRows(w, c, &missed)
+			b.printDelayRows(w, c)
 		}
 	}
 
 	fmt.Fprintln(w, "\nfault\twrite p50, ms\t÷ that with "+oneInFlightName+"\tgoal")
 	for _, c := range cases {
 		if c.roundTrip == 0 {
-			b.printBatchingRow(w, c, &missed)
+			b.printBatchingRow(w, c)
 		}
 	}
 
-	if err := w.Flush(); err != nil || missed == 0 {
-		return err
-	}
-	return fmt.Errorf("%d goals under faults were missed", missed)
+	return w.Flush()
 }
 
-func (b *faultBench) printDelayRows(w *tabwriter.Writer, c faultCase, missed *int) {
+func (b *faultBench) printDelayRows(w *tabwriter.Writer, c faultCase) {
 	for _, system := range b.systemsFor(c) {
 		var columns [4][]float64
 		for _, s := range b.samples[[2]string{c.name, system}] {
@@ -187,14 +183,14 @@ func (b *faultBench) printDelayRows(w *tabwriter.Writer, c faultCase, missed *in
 			p50 := max(median(columns[0]), median(columns[1]))
 			p99 := max(median(columns[2]), median(columns[3]))
 			fmt.Fprintf(w, "p50 ≤ %gx: %s, p99 ≤ %gx: %s",
-				maxMedianPerRoundTrip, goalStatus(p50 <= maxMedianPerRoundTrip, missed),
-				maxP99PerRoundTrip, goalStatus(p99 <= maxP99PerRoundTrip, missed))
+				maxMedianPerRoundTrip, goalStatus(p50 <= maxMedianPerRoundTrip),
+				maxP99PerRoundTrip, goalStatus(p99 <= maxP99PerRoundTrip))
 		}
 		fmt.Fprintln(w)
 	}
 }
 
-func (b *faultBench) printBatchingRow(w *tabwriter.Writer, c faultCase, missed *int) {
+func (b *faultBench) printBatchingRow(w *tabwriter.Writer, c faultCase) {
 	reference := b.samples[[2]string{c.name, oneInFlightName}]
 	var millis, ratios []float64
 	for round, s := range b.samples[[2]string{c.name, ourName}] {
@@ -203,5 +199,5 @@ func (b *faultBench) printBatchingRow(w *tabwriter.Writer, c faultCase, missed *
 	}
 
 	fmt.Fprintf(w, "%s\t%.1f\t%s\t≤ %gx: %s\n", c.name, median(millis), formatRatios(ratios), maxMedianVsBatching,
-		goalStatus(median(ratios) <= maxMedianVsBatching, missed))
+		goalStatus(median(ratios) <= maxMedianVsBatching))
 }

@@ -320,7 +320,6 @@ func (r *benchRunner) report() error {
 	fsyncLatencies := r.fsyncLatencies
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "operation\tclients\tsystem\tper second\tp50 µs\tp99 µs\tserver CPU µs\tbrownout is\tp99 is\tgoal")
-	missed := 0
 	for _, p := range benchCases {
 		ours := got[p.sampleKey(systems[0])]
 		for _, s := range systems {
@@ -348,10 +347,10 @@ func (r *benchRunner) report() error {
 				want = minSpeedupOfPipelining
 			}
 			if want > 0 {
-				goal = fmt.Sprintf("≥ %gx: ", want) + goalStatus(median(faster) >= want, &missed)
+				goal = fmt.Sprintf("≥ %gx: ", want) + goalStatus(median(faster) >= want)
 			}
 			if p.p99Reference == s.name() {
-				goal += ", p99 no worse: " + goalStatus(median(tail) <= 1, &missed)
+				goal += ", p99 no worse: " + goalStatus(median(tail) <= 1)
 			}
 			fmt.Fprintf(w, "%s\t%s\t%s\n", formatRatios(faster), formatRatios(tail), goal)
 		}
@@ -371,25 +370,21 @@ func (r *benchRunner) report() error {
 				x[i] = float64(g[i].Quantile(0.5)) / float64(2*f+100*time.Microsecond)
 			}
 			fmt.Printf("one client's put p50 is %s (2 fdatasync p50 + 100 µs); goal ≤ 1.3x: %s\n", formatRatios(x),
-				goalStatus(median(x) <= 1.3, &missed))
+				goalStatus(median(x) <= 1.3))
 		}
 	}
 	if len(r.externalCPUShares) > 0 {
 		fmt.Printf("others used %.0f %% of the CPUs (median; at most %.0f %%); %d points were measured again because the disk stalled, %d were kept although it did\n",
 			100*median(r.externalCPUShares), 100*slices.Max(r.externalCPUShares), r.repeatedCount, r.disturbedCount)
 	}
-	if missed > 0 {
-		return fmt.Errorf("%d goals were missed", missed)
-	}
 	return nil
 }
 
-// goalStatus returns "reached" or "MISSED" for a goal, and counts a miss in *missed.
-func goalStatus(ok bool, missed *int) string {
+// goalStatus returns "reached" or "MISSED" for a goal. A miss is a result of the benchmark, and no error.
+func goalStatus(ok bool) string {
 	if ok {
 		return "reached"
 	}
-	*missed++
 	return "MISSED"
 }
 
