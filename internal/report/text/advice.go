@@ -24,9 +24,9 @@ var adviceByReason = map[run.Reason]string{
 	run.LoadNotSent:         "use a lower rate (workload.load.rate)",
 	run.RequestsUnanswered:  "raise workload.timeout above the limit, or limit errors or downtime instead",
 	run.FaultNotFired:       "increase the fault's duration (for), or select a node instead of a role",
-	run.FaultHadNoEffect: "see the probe's measurement in the verdict; " +
+	run.FaultHadNoEffect: "see the measurement in the verdict; " +
 		"brownout calibrate shows which faults this host can inject accurately",
-	run.ResourceUnverified: "see the probe's measurement in the verdict; request a limit that this host can reach, " +
+	run.ResourceUnverified: "see the measurement in the verdict; request a limit that this host can reach, " +
 		"or run it on a quieter host",
 	run.FileLimit: "raise the hard limit: ulimit -n 65536 in a root shell, or --ulimit nofile=65536 for a container",
 	run.DiskFull: "free space on the disk of the run directory, or use --out on a larger one; " +
@@ -35,9 +35,9 @@ var adviceByReason = map[run.Reason]string{
 	run.FunctionTooHot:       "delay a function that is called less often, such as a caller of this one, or reduce the load",
 	run.FsyncInterrupted:     "run it again with --set target.disk=fuse, and without provider: seccomp",
 	run.HostPolicy:           "allow the access that the verdict names, and run it again",
-	run.FaultUnmeasured:      "see the verdict for why the probe could not measure; run it again with no overlapping fault",
+	run.FaultUnmeasured:      "see the verdict for why the measurement failed; run it again with no overlapping fault",
 	run.FaultOverlappedNoOps: "increase the fault's duration (for) or the load",
-	run.FaultNotHealed: "the probe still measured the fault after the heal; check the logs in " + run.NodesDir +
+	run.FaultNotHealed: "brownout still measured the fault after the heal; check the logs in " + run.NodesDir +
 		"/, and reduce the load if the store was catching up",
 	run.FixUnverified:    "apply the fix earlier, or keep the fault active for longer after it",
 	run.ActionUnverified: "give the action more time (for), and check that it changes something",

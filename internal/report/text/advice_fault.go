@@ -67,7 +67,7 @@ func adviseOnFault(r run.Result) string {
 	case cause == run.CauseOtherFault || (cause == "" && other != "" && r.Reason == run.FaultUnmeasured):
 		return adviseSeparatingFaults(f, other)
 	case cause == run.CauseProbeStarved || interference.MayDistortProbes(r.Host):
-		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
+		return fmt.Sprintf("the host was too busy to measure %s; run it again on a quieter host "+
 			"(brownout doctor shows the current noise)", f.ID)
 	case r.Reason != run.FaultHadNoEffect:
 		return ""
@@ -111,7 +111,7 @@ func adviseLongerFault(f run.Fault) string {
 		needed = (2*lasted + time.Second).Truncate(time.Second)
 	}
 	k, _ := plan.LookupKind(f.Kind)
-	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
+	head := fmt.Sprintf("the measurement of %s had too few samples: ", f.ID)
 	switch {
 	case needed > maxFaultDuration:
 		return head + "the fault is too rare to be verified in any run; raise its percentage"
@@ -187,7 +187,7 @@ func adviseSeparatingFaults(f run.Fault, other string) string {
 	if other == "" {
 		other = "another fault"
 	}
-	return fmt.Sprintf("the probe cannot distinguish %s from %s; move one of them (at) to leave a few "+
+	return fmt.Sprintf("the measurement cannot distinguish %s from %s; move one of them (at) to leave a few "+
 		"seconds between them",
 		f.ID, other)
 }

@@ -26,7 +26,12 @@ func TestAdviceForAnUnverifiedFaultDependsOnWhatItsProbeMeasured(t *testing.T) {
 		{name: "no run is long enough", measured: run.MarkTooShort(nil, 99*time.Hour), want: "too rare"},
 		{name: "measured delay is above the requested one", requested: delay, measured: values{"p50_ns": 4e9}, want: "stronger than requested"},
 		{name: "measured delay is below the requested one", requested: delay, measured: values{"p50_ns": 1e9}, want: "weaker than requested"},
-		{name: "measured delay equals the requested one", requested: delay, measured: values{"p50_ns": 3e9}, want: "the probe's measurement"},
+		{
+			name:      "measured delay equals the requested one",
+			requested: delay,
+			measured:  values{"p50_ns": 3e9},
+			want:      "see the measurement",
+		},
 		{
 			name: "measured rate is above the limit", kind: "net.rate", want: "weaker than requested",
 			requested: values{"limit_bits_per_s": 1e6}, measured: values{"bits_per_s": 2e6},
