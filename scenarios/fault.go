@@ -33,7 +33,7 @@ type Fault struct {
 	// Follow is "role" if the fault moves with the selected role, for example to a new leader. If it is "", the fault
 	// stays on the original node.
 	Follow   string
-	Provider string        // injection mechanism; "" selects the first that works on the host
+	Provider string        // injection mechanism; "" lets brownout choose
 	Profile  *plan.Profile // intensity over time; nil means constant full intensity
 	Params   plan.Params
 	Line     int // line number in the file
@@ -120,7 +120,7 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec.Spec {
 	add("follow", false, spec.Text("role: move the fault when the role moves (default: stay on the node)", "role",
 		&f.Follow, "role"))
 	names := plan.Providers[k.Name]
-	add("provider", false, spec.Text("injection mechanism (default: the first that works on this host)",
+	add("provider", false, spec.Text("injection mechanism ("+plan.DefaultProviderDoc+")",
 		slices.Concat(names, []string{"wire"})[0], &f.Provider, names...))
 	return sp
 }

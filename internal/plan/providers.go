@@ -34,6 +34,10 @@ var (
 	providerAgent    = Provider{Name: "agent", Needs: "a hook in the target, as kvserver has"}
 )
 
+// DefaultProviderDoc describes the provider of a fault that names none. That is not always the first of [Providers]
+// that works on the host: a delay of fsyncs on kvserver or etcd needs no slowfs, and so uses seccomp.
+const DefaultProviderDoc = "default: one that suits the host, the target and the parameters"
+
 // Providers maps each fault kind to the valid values of its `provider` field, in order of preference. The table lets
 // scenarios be validated on any OS. A test in package faults compares it with the implementations.
 var Providers = func() map[string][]string {

@@ -79,7 +79,7 @@ func printFaultDescription(w io.Writer, k plan.Kind) {
 		row("  "+p.Name, p.Doc+" ("+describeParam(p)+")")
 	}
 	row("  follow", "role: move the fault when the role moves")
-	row("  provider", strings.Join(plan.Providers[k.Name], ", ")+" (default: the first that works on this host)")
+	row("  provider", strings.Join(plan.Providers[k.Name], ", ")+" ("+plan.DefaultProviderDoc+")")
 	fmt.Fprintln(w)
 	row("Exactly one of", strings.Join(k.OneOf, ", "))
 	row("One or more of", strings.Join(k.AnyOf, ", "))
