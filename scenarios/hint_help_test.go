@@ -44,6 +44,9 @@ func TestUnknownFieldOfEveryMappingPointsToTheHelpThatListsItsFields(t *testing.
 
 	visit := func(s *spec.Spec, wrap func(string) string) {
 		file := wrap("{zzzzzz: {a: 1}}")
+		if isSetting := regexp.MustCompile(`^{target: {(config|downstream)`); !isSetting.MatchString(file) {
+			file = strings.Replace(file, "{target: {", "{target: {kind: exec, ", 1)
+		}
 		root, err := yamldoc.Parse(file)
 		if err != nil {
 			t.Fatal(err)
