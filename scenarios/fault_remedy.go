@@ -55,8 +55,9 @@ func remedyCorrection(i int, f *Fault, edits, hint string) spec.Correction {
 		}
 	}
 	c := spec.Correction{Hint: hint, Example: strings.Join(names, ", "), IsRemedy: true}
-	c.Overwrites = slices.ContainsFunc(changes,
-		func(e yamldoc.Entry) bool { return e.Value == nil || f.hasField(e.Key) })
+	c.RemovesField = slices.ContainsFunc(changes, func(e yamldoc.Entry) bool { return e.Value == nil })
+	c.Overwrites = c.RemovesField ||
+		slices.ContainsFunc(changes, func(e yamldoc.Entry) bool { return f.hasField(e.Key) })
 	if !c.Overwrites && c.Example != "provider" {
 		c.Hint += spec.ExampleMark
 	}

@@ -1,8 +1,11 @@
 package scenarios
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"brownout/internal/plan"
 )
 
 // scenarioWithFault returns a scenario whose timeline has the given list item, which starts with "- ".
@@ -34,7 +37,9 @@ func TestFaultInTheFormatOfAnotherToolGetsOneErrorWithTheCorrectedEntry(t *testi
 		"kill the primary": "{at: 5s, process.kill: {on: leader, restart: 3s}}",
 		"{kind: NetworkChaos, action: delay, selector: n1, duration: 9s, delay: {latency: 90ms, jitter: 9ms}}": "" +
 			"{at: 5s, for: 9s, net.delay: {from: n1, add: 90ms, jitter: 9ms}}",
-		"{at: 0s, for: 3s, type: latency, stream: upstream, from: n1, attributes: {latency: 100, jitter: 50}}": "" +
+		"{name: mine, at: 0s, for: 3s, from: n1, loss: 5%}": "" +
+			"{name: mine, at: 0s, for: 3s, net.loss: {from: n1, percent: 5%}}",
+		"{at: 0s, for: 3s, type: latency, from: n1, attributes: {latency: 100, jitter: 50}}": "" +
 			"{at: 0s, for: 3s, net.delay: {from: n1, add: 100ms, jitter: 50ms}}",
 		"{start: 10s, duration: 30s, net.delay: {src: followers, dst: leader, delay: 100ms, jitter: 10ms}}": "" +
 			"at: 10s\n  for: 30s\n  net.delay: {from: followers, to: leader, add: 100ms, jitter: 10ms}",
@@ -65,6 +70,9 @@ func TestValueInTheNotationOfAnotherToolGetsOneErrorWithTheCorrectedEntry(t *tes
 	scenarioWith := func(item string) string { return scenarioWithFault("  " + item) }
 	for _, tt := range []struct{ guess, want string }{
 		{"disk.error: {on: n1, errno: 5, percent: 9%}", "disk.error: {on: n1, errno: EIO, percent: 9%}"},
+		{"gc.pause: {on: n1, length: 9ms, interval: 1s}", "gc.pause: {on: n1, length: 9ms, every: 1s}"},
+		{"gc.pause: {on: n1, duration: 9ms, period: 1s}", "gc.pause: {on: n1, length: 9ms, every: 1s}"},
+		{"gc.pause: {on: n1, length: 9ms, frequency: 1s}", "gc.pause: {on: n1, length: 9ms, every: 1s}"},
 		{"process.kill: node2", "process.kill: {on: n2}"},
 		{"process.kill: {mode: one}", "process.kill: {on: one follower}"},
 		{"process.kill: {on: n1, signal: SIGTERM}", "process.term: {on: n1}"},
@@ -107,11 +115,36 @@ func TestFieldOfAnotherToolGetsOneErrorThatSaysWhatToWrite(t *testing.T) {
 	}
 }
 
-func TestCorrectedEntryNamesTheFieldsThatItDropsAndInvents(t *testing.T) {
-	errs := parseErrors(scenarioWithFault("  - {action: pod-kill, gracePeriod: 0, at: 0s, duration: 5s}"))
-	const want = "the correction leaves out gracePeriod; choose your own value for on"
-	if len(errs) != 1 || errs[0].Hint != want {
-		t.Errorf("got %v, want the hint %q", errs, want)
+func TestEntryThatNoCorrectionCanKeepWholeIsNotCorrected(t *testing.T) {
+	const kill = "  - {at: 0s, for: 3s, process.kill: {on: n1}}\n"
+	for text, wantHint := range map[string]string{
+		"  - {action: pod-kill, gracePeriod: 0, at: 0s, duration: 5s}":           "valid fields",
+		"  - {at: 0s, for: 3s, type: disk.delay, action: zzz, on: n1, add: 5ms}": "valid fields",
+		"  - {at: 0s, for: 3s, gc.pause: {on: n1, duration: 9ms, colour: red}}":  "valid fields",
+		"  - {at: 0s, for: 3s, profile: {ramp: 1s}, net.reset: {from: n1}}":      "no profile",
+		kill + "target: {kind: redis, port: 6379}":                               "remove port",
+		kill + "stages: [{duration: 9s, target: 9, colour: red}]":                "timeline.load",
+	} {
+		printed := parseErrors(scenarioWithFault(text)).Error()
+		if strings.Contains(printed, "Corrected") || !strings.Contains(printed, wantHint) {
+			t.Errorf("want %q and no corrected entry, got\n%s", wantHint, printed)
+		}
+	}
+}
+
+func TestCorrectedFaultOfEveryKindKeepsEachValueThatTheUserWrote(t *testing.T) {
+	extras := []struct{ key, value string }{{"colour", "teal"}, {"period", "1700ms"}, {"interval", "1700ms"}}
+	for i, k := range plan.Kinds {
+		extra := extras[i%len(extras)]
+		selector := map[bool]string{true: "node", false: "dst"}[k.SelectorForm == plan.OnNodes]
+		fault := fmt.Sprintf("  - {at: 0s, for: 4s, %s: {%s: n2, %s: %s}}", k.Name, selector, extra.key, extra.value)
+
+		for _, e := range parseErrors(scenarioWithFault(fault)) {
+			keepsAll := strings.Contains(e.Corrected, "n2") && strings.Contains(e.Corrected, extra.value)
+			if e.Corrected != "" && !keepsAll {
+				t.Errorf("the correction drops a value:\n%v", e)
+			}
+		}
 	}
 }
 

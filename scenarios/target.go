@@ -195,7 +195,7 @@ func rejectProgramFields(sp *spec.Spec, n *yamldoc.Node, kind string) {
 		}
 		if n.Entry("command") == nil || n.Entry("kind") != nil {
 			remove := spec.Correction{
-				Hint: "remove " + f.Name, Name: "to remove it", IsGuess: true,
+				Hint: "remove " + f.Name, Name: "to remove it", IsGuess: true, RemovesField: true,
 				RemoveAt: spec.KeyLocation{Parent: "target", Key: f.Name},
 			}
 			sp.KeyCorrections[f.Name] = append(sp.KeyCorrections[f.Name], remove)

@@ -25,7 +25,7 @@ type Correction struct {
 	Edit func(root *yamldoc.Node) bool
 
 	Example      string // the fields to which the correction gives a value that the user did not write
-	discards     bool   // whether the correction drops a field that the user wrote
+	RemovesField bool   // whether the correction drops a field; it is then only a hint, without a corrected entry
 	IsRemedy     bool   // whether the correction comes from a [Remedy], and so has been verified
 	Overwrites   bool   // whether a remedy changes or removes a value that the user wrote
 	IsGuess      bool   // whether only the value, and not its name, indicates the field
@@ -37,10 +37,7 @@ const ExampleMark = " (an example value)"
 
 // cost rates how far the correction departs from what the user wrote.
 func (c Correction) cost() int {
-	switch {
-	case c.discards:
-		return 5
-	case c.Example != "" || c.IsGuess:
+	if c.Example != "" || c.IsGuess {
 		return 2
 	}
 	return 1

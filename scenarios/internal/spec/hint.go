@@ -113,7 +113,8 @@ func (v *hintVerifier) explainEntry(group Errors) (kept Errors) {
 	}
 	kept = r.distinctMistakes(group)
 	last := kept[len(kept)-1]
-	if last.Line > 0 { // An error in an override or in a command line has no entry in a file.
+	isInFile := last.Line > 0 // An error in an override or in a command line has no entry in a file.
+	if isInFile && !r.removesField() {
 		last.Corrected = formatChanges(v.root, r.root)
 	}
 	switch {
@@ -170,7 +171,7 @@ func (v *hintVerifier) explainSeparately(group Errors, closest *repair) (kept Er
 			v.root, v.errs = r.root, r.errs
 		}
 		// Unknown fields of one mapping that have no correction share a message.
-		isPlain := e.Code == UnknownField && r == nil && e.corrections != nil
+		isPlain := e.Code == UnknownField && r == nil && e.Hint != ""
 		if isPlain && unknown != nil && unknown[0].Hint == e.Hint {
 			unknown = append(unknown, e)
 			nameUnknownFields(unknown[0], unknown[1:])

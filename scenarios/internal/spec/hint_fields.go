@@ -33,6 +33,7 @@ var FieldSynonyms = map[string][]string{
 	"thresholds": {"expect"}, "assert": {"expect"}, "assertions": {"expect"}, "expectations": {"expect"},
 	"ram": {"memory"}, "mem": {"memory"}, "cores": {"cpu"}, "protocol": {"client"}, "username": {"user"},
 	"links": {"cut"}, "edges": {"cut"}, "pairs": {"cut"}, "drop": {"cut"}, "block": {"cut"}, "topology": {"graph"},
+	"interval": {"every", "period"}, "period": {"every"}, "frequency": {"every"}, "freq": {"every"},
 	"star": {"hub"}, "center": {"hub"}, "line": {"chain"},
 	"pass": {"password"}, "run": {"exec"}, "shell": {"exec"}, "compose": {"file"}, "id": {"name"},
 }
@@ -148,10 +149,6 @@ func (d *Decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *Spec, 
 	}
 	all = slices.Concat(all, s.correctionsOfNetem(e, from), ofKind, correctionsOfEndTime(n, e, from),
 		s.correctionsIntoMissingFields(n, e, from), unwrapped)
-	if strings.Contains(path, "[") {
-		// An entry in the format of another tool often has fields without an equivalent.
-		all = append(all, Correction{Hint: "remove " + e.Key, RemoveAt: from, discards: true})
-	}
 	d.offerCorrections(cmp.Or(foreign.advice, validFields), all...)
 }
 

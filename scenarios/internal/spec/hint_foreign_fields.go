@@ -79,7 +79,7 @@ func translateStages(_ *yamldoc.Node, e yamldoc.Entry, from KeyLocation) []Corre
 	var start time.Duration
 	for _, stage := range e.Value.Items {
 		duration, target := ValueOfKey(stage, "duration"), ValueOfKey(stage, "target")
-		if duration == nil || target == nil {
+		if duration == nil || target == nil || len(stage.Keys) > 2 {
 			return nil
 		}
 		length, err := quantity.ParseDuration(duration.Text)
@@ -125,7 +125,7 @@ func translateTimeUnit(n *yamldoc.Node, e yamldoc.Entry, from KeyLocation) []Cor
 func translateSchedule(_ *yamldoc.Node, e yamldoc.Entry, from KeyLocation) []Correction {
 	text := cmp.Or(ValueOfKey(e.Value, "cron"), e.Value).Text
 	interval, err := quantity.ParseDuration(strings.TrimPrefix(text, "@every "))
-	if err != nil {
+	if err != nil || len(e.Value.Keys) > 1 {
 		return nil
 	}
 	const exampleRepetitions = 6

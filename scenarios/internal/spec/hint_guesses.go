@@ -68,7 +68,7 @@ func (s *Spec) correctionsOfKind(n *yamldoc.Node, path string) (out []Correction
 		return nil, false
 	}
 	var kindValues, keys []string
-	var own, params []yamldoc.Entry
+	var own, params, kindEntries []yamldoc.Entry
 	// The field name is the entry's label, unless no other field can state the kind.
 	nameStatesKind := !slices.ContainsFunc(n.Keys, func(e yamldoc.Entry) bool {
 		key := strings.ToLower(e.Key)
@@ -83,6 +83,7 @@ func (s *Spec) correctionsOfKind(n *yamldoc.Node, path string) (out []Correction
 			switch {
 			case key == "name" && nameStatesKind:
 				kindValues = append(kindValues, strings.ToLower(e.Value.Text))
+				kindEntries = append(kindEntries, e)
 			case isOwn(key) || slices.ContainsFunc(FieldSynonyms[key], isOwn) || key == "until" || key == "end":
 				own = append(own, e)
 			case e.Value.Kind == yamldoc.Mapping:
@@ -90,6 +91,7 @@ func (s *Spec) correctionsOfKind(n *yamldoc.Node, path string) (out []Correction
 				classify(e.Value.Keys)
 			case slices.Contains(kindKeys, key):
 				kindValues = append(kindValues, strings.TrimSuffix(strings.ToLower(e.Value.Text), "chaos"))
+				kindEntries = append(kindEntries, e)
 			default:
 				keys = append(keys, key)
 				params = append(params, e)
@@ -97,11 +99,25 @@ func (s *Spec) correctionsOfKind(n *yamldoc.Node, path string) (out []Correction
 		}
 	}
 	classify(n.Keys)
-	kinds := kindsNamedBy(kindValues, s.OneOf)
-	isStated = kinds != nil
+
+	words := kindValues
+	isStated = kindsNamedBy(words, s.OneOf) != nil
 	if !isStated {
-		kinds = kindsNamedBy(append(kindValues, keys...), s.OneOf)
+		words = append(words, keys...)
 	}
+	kinds := kindsNamedBy(words, s.OneOf)
+
+	for i, e := range kindEntries {
+		isChaosMeshKind := strings.HasSuffix(e.Value.Text, "Chaos")
+		switch {
+		case isChaosMeshKind || helpsToNameKind(words, i, s.OneOf): // the new key replaces the entry
+		case s.FindField(e.Key) != nil:
+			own = append(own, e)
+		default:
+			params = append(params, e)
+		}
+	}
+
 	for _, kind := range kinds {
 		entry := MappingNode(append(slices.Clip(own), yamldoc.Entry{Key: kind, Value: MappingNode(params...)})...)
 		out = append(out, Correction{
@@ -113,6 +129,13 @@ func (s *Spec) correctionsOfKind(n *yamldoc.Node, path string) (out []Correction
 		}
 	}
 	return out, isStated
+}
+
+// helpsToNameKind reports whether words[i] names one of kinds by itself, or affects which kinds the words name.
+func helpsToNameKind(words []string, i int, kinds []string) bool {
+	others := slices.Delete(slices.Clone(words), i, i+1)
+	isNeeded := !slices.Equal(kindsNamedBy(others, kinds), kindsNamedBy(words, kinds))
+	return isNeeded || kindsNamedBy(words[i:i+1], kinds) != nil
 }
 
 // correctionsOfPhrase returns corrections for an entry that is a phrase such as "kill leader".
@@ -155,6 +178,9 @@ func correctionsOfThresholds(n *yamldoc.Node, path string) []Correction {
 	var texts []string
 	for _, e := range n.Keys {
 		for _, limit := range append([]*yamldoc.Node{e.Value}, e.Value.Items...) {
+			if limit.Kind == yamldoc.Mapping {
+				return nil // Its fields, such as abortOnFail, have no equivalent.
+			}
 			if limit.Kind == yamldoc.Scalar {
 				texts = append(texts, e.Key+": "+limit.Text)
 			}

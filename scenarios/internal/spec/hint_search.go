@@ -31,11 +31,9 @@ func (r *repair) minCost() int {
 	return cost
 }
 
-// onlyDiscards reports whether the repair drops a field and otherwise only adds examples. Such a repair makes the entry
-// valid without finding out what the user meant.
-func (r *repair) onlyDiscards() bool {
-	return slices.ContainsFunc(r.steps, func(s step) bool { return s.discards }) &&
-		!slices.ContainsFunc(r.steps, func(s step) bool { return !s.discards && s.Example == "" })
+// removesField reports whether the repair drops a field that the user wrote.
+func (r *repair) removesField() bool {
+	return slices.ContainsFunc(r.steps, func(s step) bool { return s.RemovesField })
 }
 
 // search returns a repair that removes all errors in group and causes no other. It applies a correction, then a
@@ -62,7 +60,7 @@ func (v *hintVerifier) search(group Errors) (best *repair, ok bool) {
 				if !r.isDeadEnd(from) {
 					incomplete = append(incomplete, r)
 				}
-			case !r.onlyDiscards() && (best == nil || r.minCost() < best.minCost()):
+			case best == nil || r.minCost() < best.minCost():
 				best = r
 				stop = max(stop, v.attemptsLeft-maxAttemptsToImprove)
 			}
@@ -95,7 +93,17 @@ func (e *Error) isCorrectable() bool { return e.corrections != nil || e.suggesti
 
 // obstacle returns the pending error that best explains why the repair is incomplete.
 func (r *repair) obstacle() *Error {
-	return r.pending[max(0, slices.IndexFunc(r.pending, func(e *Error) bool { return !e.isCorrectable() }))]
+	i := slices.IndexFunc(r.pending, func(e *Error) bool { return !e.isCorrectable() })
+	if i < 0 {
+		i = slices.IndexFunc(r.pending, (*Error).isFieldWithoutEquivalent)
+	}
+	return r.pending[max(0, i)]
+}
+
+// isFieldWithoutEquivalent reports whether e is an unknown field whose name indicates no valid field.
+func (e *Error) isFieldWithoutEquivalent() bool {
+	isByName := func(c Correction) bool { return !c.IsGuess }
+	return e.Code == UnknownField && !slices.ContainsFunc(e.possibleCorrections(), isByName)
 }
 
 // nextSteps returns the corrections of one pending error. An unknown field comes first, because it often causes the
@@ -198,10 +206,10 @@ func (r *repair) distinctMistakes(group Errors) (out Errors) {
 	return out
 }
 
-// caveats returns what the user should know about the repaired entry: what it assumes, which fields it lacks, and which
-// of its values the user did not write.
+// caveats returns what the user should know about the repaired entry: what it assumes, and which of its values the user
+// did not write.
 func (r *repair) caveats() string {
-	var notes, assumed, discarded, examples []string
+	var notes, assumed, examples []string
 	for _, s := range r.steps {
 		if s.Caveat != "" {
 			notes = append(notes, s.Caveat)
@@ -211,8 +219,6 @@ func (r *repair) caveats() string {
 			notes = append(notes, s.note)
 		case s.Overwrites:
 			notes = append(notes, s.err.Msg+", so "+s.Hint)
-		case s.RemoveAt.Key != "" && s.AddAt == KeyLocation{}:
-			discarded = append(discarded, s.RemoveAt.Key)
 		case s.IsGuess && s.RemoveAt.Key != "":
 			assumed = append(assumed, s.RemoveAt.Key+" means "+s.AddAt.Key)
 		case s.isSuggestion && s.err.suggestion.msgWithoutChoices != "": // a number without a clear unit
@@ -224,9 +230,6 @@ func (r *repair) caveats() string {
 
 	if assumed != nil {
 		notes = append(notes, "the correction assumes that "+strings.Join(assumed, " and "))
-	}
-	if discarded != nil {
-		notes = append(notes, "the correction leaves out "+strings.Join(discarded, ", "))
 	}
 	if examples != nil {
 		notes = append(notes, "choose your own value for "+strings.Join(examples, ", "))
