@@ -52,7 +52,7 @@ var verdictsWorstFirst = []struct {
 
 // Summary returns the result of a suite for the screen and the page. It omits the runs that were retried.
 func Summary(name string, all []text.Outcome) summary.Summary {
-	all = slices.DeleteFunc(slices.Clone(all), func(o text.Outcome) bool { return o.Again })
+	all = slices.DeleteFunc(text.WorstFirst(all), func(o text.Outcome) bool { return o.Again })
 	s := summary.Summary{Command: "test", Name: name, Headline: text.FormatVerdictCounts(all)}
 	for _, group := range verdictsWorstFirst {
 		section := summary.Section{Title: group.title}
@@ -85,7 +85,7 @@ func verdictOf(o text.Outcome) run.Verdict {
 // outcomeRows returns the rows for a run and its notes. A run that did not pass also gets its reason, and the
 // command that shows it.
 func outcomeRows(label string, o text.Outcome) []summary.Row {
-	row := summary.Row{Label: label, Text: o.Scenario}
+	row := summary.Row{Label: label, Text: o.Scenario, IsUncut: true}
 	if o.Dir != "" && !errors.Is(o.Err, text.ErrUnfinished) {
 		row.Link = filepath.Join(o.Dir, htmlpage.FileName)
 	}
@@ -94,8 +94,8 @@ func outcomeRows(label string, o text.Outcome) []summary.Row {
 	}
 
 	rows := []summary.Row{row}
-	for _, note := range text.VerdictNotes(o.Result) {
-		rows = append(rows, summary.Row{Text: note})
+	for _, note := range slices.Concat(o.RestOfError(), text.VerdictNotes(o.Result)) {
+		rows = append(rows, summary.Row{Text: note, IsUncut: true})
 	}
 	if o.ExitCode == 0 || o.Result.Schema == "" {
 		return rows

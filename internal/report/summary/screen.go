@@ -55,7 +55,11 @@ func (s Screen) Print(w io.Writer, summary Summary) error {
 func (s Screen) formatRow(row Row) string {
 	label := fmt.Sprintf("%-*s", labelWidth, escape.SingleLine(row.Label))
 	if row.Command == nil {
-		return text.Wrap(label+escape.SingleLine(s.shorten(row.Text)), s.Terminal.Width, labelWidth+2)
+		shown := s.shorten(row.Text)
+		if row.IsUncut {
+			shown = secret.Mask(row.Text)
+		}
+		return text.Wrap(label+escape.SingleLine(shown), s.Terminal.Width, labelWidth+2)
 	}
 	format := s.CommandLine
 	if format == nil {

@@ -50,6 +50,7 @@ type Row struct {
 	Link string
 	// IsDetail is set for a row that the screen shows only with --details.
 	IsDetail bool
+	IsUncut  bool // whether the screen shows a long text whole, even without --details
 	OnPage   Placement
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,6 +71,37 @@ func (o Outcome) Reason() string {
 	return why
 }
 
+// RestOfError returns the lines that [Outcome.Reason] omits from the error of a run without a result. They often hold
+// the remedy, and no other command shows them.
+func (o Outcome) RestOfError() []string {
+	if o.hasResult() {
+		return nil
+	}
+	return strings.Split(strings.TrimSpace(o.fullReason()), "\n")[1:]
+}
+
+// WorstFirst returns the runs in the order of a summary: violations, failures, errors, inconclusive runs, unsupported
+// runs and passes. A run that was retried does not count towards the verdict, so it is ordered like a pass.
+func WorstFirst(all []Outcome) []Outcome {
+	const violation, failure, otherError, inconclusive, unsupported, pass = 0, 1, 2, 3, 4, 5
+	rank := func(o Outcome) int {
+		switch {
+		case o.Again || o.ExitCode == run.Pass.ExitCode():
+			return pass
+		case o.ExitCode == run.Violation.ExitCode():
+			return violation
+		case o.ExitCode == run.Fail.ExitCode():
+			return failure
+		case o.ExitCode == run.Inconclusive.ExitCode():
+			return inconclusive
+		case errors.Is(o.Err, errors.ErrUnsupported):
+			return unsupported
+		}
+		return otherError
+	}
+	return slices.SortedStableFunc(slices.Values(all), func(a, b Outcome) int { return rank(a) - rank(b) })
+}
+
 // statusOrder lists the values of [Outcome.status] from worst to best.
 var statusOrder = []string{
 	string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", "unfinished",
@@ -104,7 +136,7 @@ func FormatVerdictCounts(all []Outcome) string {
 	return text
 }
 
-// WriteRunList prints the number of runs per verdict and a line for each run.
+// WriteRunList prints the number of runs per verdict and a line for each run, worst first.
 func WriteRunList(w io.Writer, all []Outcome) error {
 	b := Terminal{}.newPrinter()
 	b.printf("%s\n", FormatVerdictCounts(all))
@@ -117,7 +149,7 @@ func printOutcomes(b *printer, all []Outcome) {
 	for _, o := range all {
 		width = max(width, len(o.Dir))
 	}
-	for _, o := range all {
+	for _, o := range WorstFirst(all) {
 		why := o.Reason()
 		if o.Again {
 			why = "(retried) " + why
@@ -154,7 +186,7 @@ func writeCombinedSummary(w io.Writer, all []Outcome, maxBytes int) error {
 	}
 	page := newMarkdownPrinter()
 	page.WriteString(escape.MarkdownBlock(tally.String()) + "\n")
-	for _, o := range all {
+	for _, o := range WorstFirst(all) {
 		switch {
 		case o.Again:
 		case o.hasResult():

@@ -53,8 +53,8 @@ may have one dash.
 
 Progress goes to stderr. The result begins and ends with the totals, and has a
 line for each run, worst first: VIOLATION (of consistency or durability), FAIL
-(an expectation was missed), INCONCLUSIVE, UNSUPPORTED (on this host), ERROR,
-INTERRUPTED or ok. The exit code is that of the worst run.`,
+(an expectation was missed), ERROR or INTERRUPTED, INCONCLUSIVE, UNSUPPORTED (on
+this host) and ok. The exit code is that of the worst run.`,
 		Example: `  brownout test --dry-run
   sudo brownout test ./... --run 'leader$' --repeat 3 --failfast
   sudo brownout test 'net-*' --shuffle on --junit junit.xml
@@ -142,10 +142,6 @@ func testScenarios(ctx context.Context, patterns []string, opt SuiteOptions) err
 		return &console.UsageError{Err: err}
 	}
 
-	// The runs still end as unsupported, for the JUnit file, but their lines have no room for the remedy.
-	if err := runner.RequireClusterPrivileges(); err != nil {
-		console.PrintError(err.Error())
-	}
 	console.SurviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
 	return t.Conclude(done, missing, time.Since(began))
@@ -338,7 +334,7 @@ func formatOutcome(o text.Outcome, width int) string {
 	}
 	lines := fmt.Sprintf("%-12s  %-*s  %6.1fs  %s\n",
 		StatusWord(o.ExitCode), width, o.Scenario, o.WallTime.Seconds(), escape.SingleLine(why))
-	for _, note := range text.VerdictNotes(o.Result) {
+	for _, note := range slices.Concat(o.RestOfError(), text.VerdictNotes(o.Result)) {
 		lines += "    " + escape.SingleLine(note) + "\n"
 	}
 	if o.ExitCode == 0 || o.Result.Schema == "" {
@@ -368,28 +364,10 @@ func (r *SuiteReporter) printResult(totals string, done []text.Outcome) {
 		fmt.Fprintln(r.Out, r.shuffleFlag)
 	}
 	fmt.Fprintln(r.Out)
-	for _, outcome := range slices.SortedStableFunc(slices.Values(done), compareWorstFirst) {
+	for _, outcome := range text.WorstFirst(done) {
 		r.ReportOutcome(outcome)
 	}
 	fmt.Fprintf(r.Out, "\n%s\n", totals)
-}
-
-// compareWorstFirst orders runs by their exit codes, from worst to best. A run that was retried does not count towards
-// the verdict, so it is ordered like a pass.
-func compareWorstFirst(a, b text.Outcome) int {
-	code := func(o text.Outcome) int {
-		if o.Again {
-			return 0
-		}
-		return o.ExitCode
-	}
-	switch {
-	case code(a) == code(b):
-		return 0
-	case suite.WorstCode(code(a), code(b)) == code(a):
-		return -1
-	}
-	return 1
 }
 
 // Conclude prints the result, writes the combined reports, and returns an error with the exit code.

@@ -98,7 +98,10 @@ func TestFormatOutcomePrintsStatusDurationAndReasonOfARun(t *testing.T) {
 			text.Outcome{Result: missed, ExitCode: 1, Dir: "runs/x"},
 			"FAIL          s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n",
 		},
-		{text.Outcome{ExitCode: 5, Err: errors.New("no root\nat all")}, "UNSUPPORTED   s       1.5s  no root\n"},
+		{
+			text.Outcome{ExitCode: 5, Err: errors.New("no root\nat all")},
+			"UNSUPPORTED   s       1.5s  no root\n    at all\n",
+		},
 		{
 			text.Outcome{ExitCode: 4, Again: true, Err: errors.New("busy")},
 			"INCONCLUSIVE  s       1.5s  (was retried) busy\n",
