@@ -112,12 +112,16 @@ var statusOrder = []string{
 func FormatVerdictCounts(all []Outcome) string {
 	count := map[string]int{}
 	retried := 0
+	withUnreachedLimit := 0
 	for _, o := range all {
 		if o.Again {
 			retried++
 			continue
 		}
 		count[o.status()]++
+		if unreachedLimitsNote(o.Result.Faults) != "" {
+			withUnreachedLimit++
+		}
 	}
 	var parts []string
 	for _, status := range statusOrder {
@@ -130,6 +134,9 @@ func FormatVerdictCounts(all []Outcome) string {
 		runs = "run"
 	}
 	text := fmt.Sprint(len(all)-retried, " ", runs, withLabel(": ", strings.Join(parts, ", ")))
+	if withUnreachedLimit > 0 {
+		text += fmt.Sprintf("; %d with a limit not reached", withUnreachedLimit)
+	}
 	if retried > 0 {
 		text += fmt.Sprintf("; inconclusive and retried: %d", retried)
 	}

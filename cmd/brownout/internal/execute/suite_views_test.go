@@ -75,3 +75,17 @@ func TestEveryViewOfASuiteBeginsWithItsFailuresAndKeepsEachRemedy(t *testing.T) 
 		}
 	}
 }
+
+func TestLastLineOfASuiteCountsTheRunsWithAnUnreachedLimit(t *testing.T) {
+	reached := qualifiedPass(t)
+	reached.Faults[0].Measured = nil
+
+	for want, r := range map[string]run.Result{
+		"1 run: 1 pass; 1 with a limit not reached, in 0s\n": qualifiedPass(t),
+		"1 run: 1 pass, in 0s\n":                             reached,
+	} {
+		if got := concludeSuite([]text.Outcome{{Result: r}}); !strings.HasSuffix(got, want) {
+			t.Errorf("want the last line %q, got\n%s", want, got)
+		}
+	}
+}
