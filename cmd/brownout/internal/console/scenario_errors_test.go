@@ -10,7 +10,7 @@ import (
 
 func TestScenarioErrorsFitEightyColumnsApartFromQuotedSourceLines(t *testing.T) {
 	_, err := scenarios.Parse([]byte("version: 1\nname: x\ntarget: postgres\nworkload: {colour: red}\ntimeline:\n"+
-		"  faults:\n    - {type: latency, stream: upstream, from: followers, to: leader, attributes: {latency: 100}}\n"),
+		"  faults:\n    - {type: latency, from: followers, to: leader, attributes: {latency: 100}}\n"),
 		"first-guesses.yaml")
 	if err == nil {
 		t.Fatal("the scenario is valid")
