@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 
 	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/plan"
@@ -74,6 +75,7 @@ func printFaultDescription(w io.Writer, k plan.Kind) {
 	}
 	if k.SelectorForm == plan.OnPartition {
 		row("  split", `groups that cannot reach each other, such as "n1 | n2,n3"; instead of from and to`)
+		row("  shape", "another name for graph")
 	}
 	for _, p := range k.Params {
 		row("  "+p.Name, p.Doc+" ("+describeParam(p)+")")
@@ -102,10 +104,13 @@ func describeParam(p plan.Param) string {
 	return strings.Join(facts, "; ")
 }
 
+// builtinScenarios lists the built-in scenarios once, because that parses each of them.
+var builtinScenarios = sync.OnceValue(scenarios.List)
+
 // faultExample returns the shortest one-line timeline entry for a kind of fault among the built-in scenarios, and the
 // name of its scenario. Both are empty if there is none.
 func faultExample(kind string) (scenario, entry string) {
-	for _, s := range scenarios.List() {
+	for _, s := range builtinScenarios() {
 		source, _ := scenarios.Get(s.Name)
 		for line := range strings.Lines(string(source)) {
 			line = strings.TrimSpace(line)
