@@ -1,6 +1,17 @@
 package run
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
+
+// AllNodes returns the nodes that have the suspected cause.
+func (s Suspect) AllNodes() []string {
+	if s.Nodes != nil {
+		return slices.Clone(s.Nodes)
+	}
+	return []string{s.Node}
+}
 
 // Describe names a suspect and its place, as in "disk on n1 (leader)". Every report uses these words.
 func (s Suspect) Describe() string {

@@ -2,6 +2,7 @@ package expect
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"brownout/internal/analysis/metric"
@@ -36,7 +37,8 @@ func (e *evaluation) evalDiagnosis() {
 		return
 	}
 	for _, s := range t.Suspects {
-		isAtPlace := e.expr.At == "" || e.expr.At == s.Role || strings.EqualFold(e.expr.At, s.Node)
+		isExpectedNode := func(node string) bool { return strings.EqualFold(e.expr.At, node) }
+		isAtPlace := e.expr.At == "" || e.expr.At == s.Role || slices.ContainsFunc(s.AllNodes(), isExpectedNode)
 		if s.Culprit == e.expr.Culprit && isAtPlace && (len(t.Suspects) == 1 || wasActiveDuring(s, spans)) {
 			e.passIf(true, "the diagnosis names %s, confidence %.2f", formatSuspect(s), s.Confidence)
 			return
@@ -57,7 +59,7 @@ func wasActiveDuring(s run.Suspect, spans []run.Span) bool {
 
 // formatSuspect formats a suspect as culprit@node, followed by the node's role if it has one.
 func formatSuspect(s run.Suspect) string {
-	name := s.Culprit + "@" + s.Node
+	name := s.Culprit + "@" + strings.Join(s.AllNodes(), ",")
 	if s.Role != "" {
 		name += fmt.Sprintf(" (%s)", s.Role)
 	}

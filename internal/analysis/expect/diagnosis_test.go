@@ -36,6 +36,11 @@ func TestDiagnosisMustNameTheExpectedCauseAndLocation(t *testing.T) {
 				run.Suspect{Culprit: "disk", Node: "n1", Role: "leader", Confidence: 1}),
 			passOutcome("the diagnosis names disk@n1 (leader), confidence 1.00"),
 		},
+		{
+			"one of several slow followers", "diagnosis is disk@n2",
+			slowdown(run.AnswerSingleCause, nil, run.Suspect{Culprit: "disk", Node: "n3", Nodes: []string{"n2", "n3"}}),
+			passOutcome("the diagnosis names disk@n2,n3, confidence 0.00"),
+		},
 		{"another node", "diagnosis is disk@n1", slowdown(run.AnswerSingleCause, nil, disk), failOutcome("diagnosis: slow")},
 		{"another role", "diagnosis is disk@leader", slowdown(run.AnswerSingleCause, nil, disk), failOutcome("diagnosis: slow")},
 		{

@@ -287,7 +287,7 @@ func compareSuspectsFirst(d run.Diagnosis) func(a, b string) int {
 		switch {
 		case d.Bottleneck != nil && d.Bottleneck.Node == node:
 			return 0
-		case slices.ContainsFunc(d.Suspects, func(s run.Suspect) bool { return s.Node == node }):
+		case slices.ContainsFunc(d.Suspects, func(s run.Suspect) bool { return slices.Contains(s.AllNodes(), node) }):
 			return 1
 		}
 		return 2
