@@ -1,6 +1,6 @@
 # A slow disk on the leader delays every write
 #
-# kvserver's leader writes an entry to its own log before it replicates it, so each put
+# kvserver's leader acknowledges an entry only once its own log has it, so each put
 # waits for the leader's fsync. Reads need a round of messages but no disk. Put latency
 # rises by the injected delay while throughput holds, because many writes share one
 # fsync.
