@@ -116,8 +116,8 @@ type faultRow struct {
 	Provider  string `parquet:"provider" doc:"mechanism that injected it"`
 	Start     int64  `parquet:"start_ns" doc:"time at which it became active; 0 if it was never injected"`
 	End       int64  `parquet:"end_ns" doc:"time at which it was healed, or the load's end if it stayed active"`
-	Bit       string `parquet:"bit" doc:"whether a probe verified the fault: yes, no or unmeasured"`
-	Healed    string `parquet:"healed" doc:"whether a probe verified the heal: yes or no"`
+	Bit       string `parquet:"bit" doc:"whether brownout verified the fault: yes, no or unmeasured"`
+	Healed    string `parquet:"healed" doc:"whether brownout verified the heal: yes or no"`
 	Recovery  *int64 `parquet:"recovery_ns" doc:"time from the heal to baseline performance; null if not observed"`
 	Requested string `parquet:"requested" doc:"requested intensity, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"measured intensity, as a JSON object"`

@@ -132,7 +132,7 @@ type resourceRow struct {
 	Run       string `parquet:"run" doc:"id of the run"`
 	Resource  string `parquet:"resource" doc:"name, as in cpu, disk.iops or network.delay"`
 	Nodes     string `parquet:"nodes" doc:"affected nodes, or links as in n1>n2, space-separated"`
-	Verified  string `parquet:"verified" doc:"whether a probe verified it: yes, no or unmeasured"`
+	Verified  string `parquet:"verified" doc:"whether brownout verified it: yes, no or unmeasured"`
 	Requested string `parquet:"requested" doc:"requested limit, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"measured limit, as a JSON object"`
 }
