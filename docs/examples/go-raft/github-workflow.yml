@@ -1,4 +1,4 @@
-# Save as .github/workflows/go-test.yml. OWNER hosts brownout's repository, and TAG is a release.
+# Save as .github/workflows/go-test.yml. OWNER hosts brownout's repository, and TAG is a commit.
 on: [push]
 jobs:
   test:
