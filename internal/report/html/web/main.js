@@ -58,11 +58,13 @@ function start(data) {
 	// Paper is white, and has no scroll bar.
 	addEventListener("beforeprint", () => {
 		document.documentElement.dataset.theme = "light";
+		document.documentElement.dataset.paper = "yes";
 		for (const at of waiting.keys()) show(at);
 		again();
 	});
 	addEventListener("afterprint", () => {
 		delete document.documentElement.dataset.theme;
+		delete document.documentElement.dataset.paper;
 		again();
 	});
 	startFlames(data.flames ?? []);
