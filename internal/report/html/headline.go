@@ -84,13 +84,7 @@ func headline(r run.Result) string {
 		func(e run.Expectation) bool { return e.Verdict != run.Fail })
 	switch r.Verdict {
 	case run.Pass:
-		if len(r.Warnings) > 0 {
-			return "The run passed, with a warning."
-		}
-		if len(r.Expectations) == 0 {
-			return "The run passed; its scenario has no expectations."
-		}
-		return "All expectations were met."
+		return passText(r) + downtimeText(r.Periods)
 	case run.Violation:
 		if v := r.Consistency.Violations; len(v) > 0 {
 			anomaly := cmp.Or(anomalyTexts[v[0].Title()], v[0].Label)
@@ -125,6 +119,34 @@ func headline(r run.Result) string {
 		return "This run has no verdict."
 	}
 	return withFullStop(r.Why)
+}
+
+func passText(r run.Result) string {
+	if len(r.Warnings) > 0 {
+		return "The run passed, with a warning."
+	}
+	if len(r.Expectations) == 0 {
+		return "The run passed; its scenario has no expectations."
+	}
+	return "All expectations were met."
+}
+
+// downtimeText returns a further sentence on the longest outage, or "". A pass need not have had a limit on it.
+func downtimeText(periods []run.Period) string {
+	var longest run.Downtime
+	for _, p := range periods {
+		if p.Downtime.Max > longest.Max {
+			longest = p.Downtime
+		}
+	}
+
+	switch {
+	case longest.Max == 0:
+		return ""
+	case longest.AtLeast:
+		return " The longest downtime was over " + text.FormatDuration(longest.Max) + "."
+	}
+	return " The longest downtime was " + text.FormatDuration(longest.Max) + "."
 }
 
 // failedExpectationsText returns a sentence that names the first failed expectation and its observed value, and counts

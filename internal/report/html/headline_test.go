@@ -23,6 +23,12 @@ func TestHeadlineStatesVerdictAndReasonInOneSentence(t *testing.T) {
 		},
 		{run.Result{Verdict: run.Pass}, "The run passed; its scenario has no expectations."},
 		{
+			run.Result{Verdict: run.Pass, Warnings: []string{"w"}, Periods: []run.Period{
+				{Downtime: run.Downtime{Max: 11e9}}, {Downtime: run.Downtime{Max: 2e9}},
+			}},
+			"The run passed, with a warning. The longest downtime was 11s.",
+		},
+		{
 			run.Result{Verdict: run.Fail, Expectations: []run.Expectation{{Verdict: run.Pass}, missed}},
 			"Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x.",
 		},
