@@ -29,7 +29,7 @@ func (c *CheckedBy) BriefNote(keys int) string {
 	case c.Porcupine == 0:
 		return "; checked by brownout, not porcupine"
 	}
-	return fmt.Sprintf("; porcupine checked %d, brownout %d", c.Porcupine, c.Blocks)
+	return fmt.Sprintf("; porcupine checked %d of them, brownout %d", c.Porcupine, c.Blocks)
 }
 
 // A Disagreement is a key on which the two engines of the linearizability check gave opposite verdicts. That is a

@@ -20,7 +20,7 @@ var checkExplanations = map[string]string{
 	expect.NoDuplicates:         "brownout compared the counts that verify read back",
 }
 
-const readBackExplanation = "brownout read the data back, and missed no acknowledged write"
+const readBackExplanation = "brownout read the keys back, and no acknowledged write was missing"
 
 // A checkView is an expectation or a check, with what was observed.
 type checkView struct {
@@ -47,7 +47,11 @@ func listChecks(res run.Result) checkList {
 			check.Meaning = checkExplanations[check.Name]
 		}
 		if i < len(expectations) {
-			check.addLimit(res.Expectations[i], res)
+			e := res.Expectations[i]
+			if isQuotedInHeader := res.Verdict == run.Inconclusive && res.WhyParts.Expectation == i+1; isQuotedInHeader {
+				e.Caveat = ""
+			}
+			check.addLimit(e, res)
 		}
 		all = append(all, check)
 	}

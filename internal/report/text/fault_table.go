@@ -178,7 +178,12 @@ func (b faultTableBuilder) addCauses(row *FaultRow, periods []slowPeriod) {
 
 	during := run.Diagnosis{Text: b.result.Diagnosis.Text}
 	for _, p := range periods {
-		row.Causes = append(row.Causes, p.causes...)
+		for _, cause := range p.causes {
+			if len(p.entries) > 1 { // The cause may be that of another entry.
+				cause = p.when + ": " + cause
+			}
+			row.Causes = append(row.Causes, cause)
+		}
 		if p.slowdown != nil {
 			during.Slow = append(during.Slow, *p.slowdown)
 		}
@@ -214,7 +219,7 @@ func (b faultTableBuilder) timingsOf(period intervalRow) (cells []Timing) {
 			cell.Comparison = formatFactor(column.latency(period), column.latency(baseline))
 		case column.heading == errorsHeading && period.Errors() > 0:
 			share := float64(period.Errors()) / float64(period.All())
-			cell.Comparison = quantity.ThreeDigits(quantity.RoundToDigits(100*share, 2)) + "% of all"
+			cell.Comparison = quantity.ThreeDigits(quantity.RoundToDigits(100*share, 2)) + "% of requests"
 		}
 		cells = append(cells, cell)
 	}
@@ -242,19 +247,22 @@ func SummarizePeriods(periods []run.Period) string {
 	}
 	var kinds []string
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
-		kinds = append(kinds, fmt.Sprintf("%d × %s", counts[kind], kind))
+		kinds = append(kinds, fmt.Sprintf("%d %s", counts[kind], kind))
 	}
 
 	sentences := []string{strings.Join(kinds, ", ")}
 	addWorst := func(what string, value func(run.Period) int64, format func(run.Period) string) {
 		worst := slices.MaxFunc(periods, func(a, b run.Period) int { return cmp.Compare(value(a), value(b)) })
 		if value(worst) > 0 {
-			sentences = append(sentences, fmt.Sprintf("%s: %s during %s", what, format(worst), worst.ID))
+			sentences = append(sentences, what+": "+format(worst)+" during "+worst.ID+" "+worst.Kind)
 		}
 	}
 	addWorst("Highest p99",
 		func(p run.Period) int64 { return p.Ops.Response.P99 },
 		func(p run.Period) string { return FormatPercentile(p.Ops, p.Ops.Response.P99) })
+	if !slices.ContainsFunc(periods, func(p run.Period) bool { return p.Ops.Errors() > 0 || p.Ops.NotMeasured }) {
+		sentences = append(sentences, "No errors")
+	}
 	addWorst("Most errors",
 		func(p run.Period) int64 { return p.Ops.Errors() },
 		func(p run.Period) string { return fmt.Sprint(p.Ops.Errors()) })

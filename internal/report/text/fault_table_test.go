@@ -69,7 +69,7 @@ func TestFaultTableSetsEachFaultBesideItsCostAndCause(t *testing.T) {
 				"disk on n1, 90% of the added latency|evidence 1",
 			"f2|net.delay", "2ms|1×", "no slowdown|evidence 0",
 		}},
-		{"errors are a share of the requests", func(r *run.Result) { r.Periods[0].Ops.Fail = 25 }, []string{"25|20% of all"}},
+		{"errors are a share of the requests", func(r *run.Result) { r.Periods[0].Ops.Fail = 25 }, []string{"25|20% of requests"}},
 		{"a lower bound stays one", func(r *run.Result) { r.Periods[0].Ops.Dropped = 1 }, []string{">120ms|>30×"}},
 		{"no baseline, no factor", func(r *run.Result) { r.Phases[0].Name = "recovery" }, []string{"|60ms|120ms|"}},
 		{
@@ -85,6 +85,11 @@ func TestFaultTableSetsEachFaultBesideItsCostAndCause(t *testing.T) {
 			"a slowdown outside the faults has its own row",
 			func(r *run.Result) { r.Diagnosis.Slow[0].Start, r.Diagnosis.Slow[0].End = 0, second },
 			[]string{"f1|", "too brief or too irregular", "slowdown|0s to 1s (baseline)|disk on n1", "evidence 1"},
+		},
+		{
+			"a slowdown that spans two faults says so",
+			func(r *run.Result) { r.Diagnosis.Slow[0].End = 7 * second },
+			[]string{"f1|", "during f1, f2: disk on n1", "f2|", "during f1, f2: disk on n1"},
 		},
 		{
 			"a diagnosis that did not run clears no fault",
@@ -112,8 +117,8 @@ func TestSummaryOfPeriodsNamesTheKindsAndTheWorstPeriods(t *testing.T) {
 	periods = append(periods, run.Period{ID: "f3", Kind: "net.delay", Ops: run.Ops{Fail: 7}})
 	periods[1].Downtime = run.Downtime{Of: "writes", Max: second}
 
-	const want = "1 × disk.delay, 2 × net.delay. Highest p99: 120ms during f1. Most errors: 7 during f3. " +
-		"Longest downtime: 1s (writes) during f2."
+	const want = "1 disk.delay, 2 net.delay. Highest p99: 120ms during f1 disk.delay. " +
+		"Most errors: 7 during f3 net.delay. Longest downtime: 1s (writes) during f2 net.delay."
 	if got := SummarizePeriods(periods); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
