@@ -151,7 +151,8 @@ func TestQuotaReadingCombinesTheNodes(t *testing.T) {
 	nodes := []quotaSample{underQuota(20, 2100*ms, 100), underQuota(40, 900*ms, 2)}
 	want := evidencetest.Want{
 		Verdict: evidencetest.Yes,
-		Why: "CPU usage 15.0% of one CPU (requested quota 30%), throttled in 102 of 200 periods; n=100 periods of 100ms; " +
+		Why: "CPU usage 15.0% of one CPU (requested quota 30%), throttled in 102 of 200 periods; " +
+			"n=100 periods of 100ms; " +
 			"the quota is 50% of baseline CPU usage",
 		Values: map[string]any{
 			"percent": 30.5, "asked_percent": 30.0, "node_percent": 15.0, "n": 100,

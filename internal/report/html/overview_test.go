@@ -54,7 +54,8 @@ func TestEachCauseInTheTableLeadsToItsOwnOpenEvidence(t *testing.T) {
 		suspect := run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Evidence: []string{"evidence of " + f.ID}}
 		res.Faults = append(res.Faults, f)
 		res.Periods = append(res.Periods, run.Period{ID: f.ID, Kind: f.Kind})
-		res.Diagnosis.Slow = append(res.Diagnosis.Slow, run.SlowTime{Start: f.Start, End: f.End, Suspects: []run.Suspect{suspect}})
+		slowdown := run.SlowTime{Start: f.Start, End: f.End, Suspects: []run.Suspect{suspect}}
+		res.Diagnosis.Slow = append(res.Diagnosis.Slow, slowdown)
 	}
 	page, err := Render(withResult(t, files, res))
 	if err != nil {

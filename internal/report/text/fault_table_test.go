@@ -13,7 +13,8 @@ const second = int64(1e9)
 // writesOf returns 100 writes with a median of p50 ms, and a p99 of twice that.
 func writesOf(p50 int64) run.Ops {
 	const ms = second / 1000
-	return run.Ops{OK: 100, Rate: 50, Response: run.Quantiles{N: 100, P50: p50 * ms, P99: 2 * p50 * ms, Max: 2 * p50 * ms}}
+	latency := run.Quantiles{N: 100, P50: p50 * ms, P99: 2 * p50 * ms, Max: 2 * p50 * ms}
+	return run.Ops{OK: 100, Rate: 50, Response: latency}
 }
 
 // resultWithSlowDisk has a baseline, a slow disk f1 with its diagnosis, and a harmless delay f2.
@@ -69,7 +70,7 @@ func TestFaultTableSetsEachFaultBesideItsCostAndCause(t *testing.T) {
 				"disk on n1, 90% of the added latency|evidence 1",
 			"f2|net.delay", "2ms|1×", "no slowdown|evidence 0",
 		}},
-		{"errors are a share of the requests", func(r *run.Result) { r.Periods[0].Ops.Fail = 25 }, []string{"25|20% of requests"}},
+		{"a share of errors", func(r *run.Result) { r.Periods[0].Ops.Fail = 25 }, []string{"25|20% of requests"}},
 		{"a lower bound stays one", func(r *run.Result) { r.Periods[0].Ops.Dropped = 1 }, []string{">120ms|>30×"}},
 		{"no baseline, no factor", func(r *run.Result) { r.Phases[0].Name = "recovery" }, []string{"|60ms|120ms|"}},
 		{
@@ -80,7 +81,11 @@ func TestFaultTableSetsEachFaultBesideItsCostAndCause(t *testing.T) {
 			},
 			[]string{"f2|", "not verified|requested add 5ms", "f1|"},
 		},
-		{"so does one without a recovery", func(r *run.Result) { r.Faults[1].NotBack = true }, []string{"did not recover", "f1|"}},
+		{
+			"so does one without a recovery",
+			func(r *run.Result) { r.Faults[1].NotBack = true },
+			[]string{"did not recover", "f1|"},
+		},
 		{
 			"a slowdown outside the faults has its own row",
 			func(r *run.Result) { r.Diagnosis.Slow[0].Start, r.Diagnosis.Slow[0].End = 0, second },

@@ -146,8 +146,8 @@ func (s *shortReport) printClippedNote(text string, maxRows int) {
 	s.printBelowItem(text, min(maxRows, s.rowLimit(densityClippedNotes, 3)))
 }
 
-// printBelowItem writes an indented text. It skips the text at densityEssentialsOnly, or if the verdict's reason already
-// contains it.
+// printBelowItem writes an indented text. It skips the text at densityEssentialsOnly, or if the verdict's reason
+// already contains it.
 func (s *shortReport) printBelowItem(text string, maxRows int) {
 	if text != "" && s.density < densityEssentialsOnly && !repeatsVerdict(s.result, text) {
 		s.printLine("      ", text, maxRows)

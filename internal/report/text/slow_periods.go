@@ -233,8 +233,12 @@ func undiagnosedPeriods(r run.Result) (periods []slowPeriod) {
 		first := slices.IndexFunc(spans, func(e entrySpan) bool { return e.id == p.ID })
 		medianRose, tailRose := compareWithBaseline(r, p.Ops, p.ReadWriteLatency)
 		if first >= 0 && !slices.Contains(covered, p.ID) && (medianRose || tailRose) {
-			during := slowPeriod{Span: spans[first].Span, when: "during " + p.ID, causes: unknown, entries: []string{p.ID}}
-			periods = append(periods, during)
+			periods = append(periods, slowPeriod{
+				Span:    spans[first].Span,
+				when:    "during " + p.ID,
+				causes:  unknown,
+				entries: []string{p.ID},
+			})
 		}
 	}
 	if recovery.Length() > 0 {

@@ -31,7 +31,8 @@ func TestEachSlowPeriodHasALineForEachCause(t *testing.T) {
 	hidden := slow(7, 9, run.Suspect{Culprit: run.CulpritGC})
 	hidden.Answer = run.AnswerNoClientImpact
 
-	const diskLine, tooFew = "during f1: disk on n1, 80% of the added latency", "during f1: unknown, too brief or too irregular to diagnose"
+	const diskLine = "during f1: disk on n1, 80% of the added latency"
+	const tooFew = "during f1: unknown, too brief or too irregular to diagnose"
 	for name, tt := range map[string]struct {
 		slow     []run.SlowTime
 		duringF1 run.Quantiles
@@ -41,10 +42,13 @@ func TestEachSlowPeriodHasALineForEachCause(t *testing.T) {
 		"a tripled median": {duringF1: run.Quantiles{P50: 3e6}, want: tooFew},
 		"one stall":        {duringF1: run.Quantiles{P99: 52e6}, want: tooFew},
 		"the warm-up":      {slow: []run.SlowTime{slow(0, 2)}, want: "0s to 2s (warmup): " + UnknownCause},
-		"two faults":       {slow: []run.SlowTime{slow(5, 13, disk)}, want: "during f1, f2: disk on n1, 80% of the added latency"},
-		"a repetition":     {slow: []run.SlowTime{slow(5, 6, disk), slow(8, 9, disk)}, want: diskLine},
-		"no impact":        {slow: []run.SlowTime{hidden}, want: "during f1: gc, with no client impact"},
-		"impact at first":  {slow: []run.SlowTime{slow(5, 7, disk), hidden}, want: diskLine},
+		"two faults": {
+			slow: []run.SlowTime{slow(5, 13, disk)},
+			want: "during f1, f2: disk on n1, 80% of the added latency",
+		},
+		"a repetition":    {slow: []run.SlowTime{slow(5, 6, disk), slow(8, 9, disk)}, want: diskLine},
+		"no impact":       {slow: []run.SlowTime{hidden}, want: "during f1: gc, with no client impact"},
+		"impact at first": {slow: []run.SlowTime{slow(5, 7, disk), hidden}, want: diskLine},
 		"two causes": {
 			slow:     []run.SlowTime{slow(5, 10, disk, lock)},
 			duringF1: run.Quantiles{P50: 9e6},
