@@ -3,6 +3,7 @@ package diagnose
 import (
 	"testing"
 
+	"brownout/internal/analysis/causes"
 	"brownout/internal/run"
 )
 
@@ -84,5 +85,87 @@ func TestRecordedRestartsAreDownOnlyForAnOrdinaryFailover(t *testing.T) {
 				t.Errorf("down has a share of %.2f, want %.2f to %.2f", down, tt.minDown, tt.maxDown)
 			}
 		})
+	}
+}
+
+func TestOnlyAReplicasTrafficToItsPeersIsAnAnswer(t *testing.T) {
+	toPeers := run.Series{Node: "n1", Source: "tcp", Name: "peer_sent_bytes"}
+	restarted := map[string][]restart{"n1": {{}}}
+	elected := []run.Event{{Node: "n2"}}
+	proxy := map[string]string{"n1": "proxy"}
+
+	for _, tt := range []struct {
+		name     string
+		observed Observations
+		want     bool
+	}{
+		{"a replica", Observations{restarts: restarted, leaderEvents: elected}, true},
+		{"no restart", Observations{leaderEvents: elected}, false},
+		{"a system without a leader", Observations{restarts: restarted}, false},
+		{"a proxy", Observations{restarts: restarted, leaderEvents: elected, nonReplicaGroups: proxy}, false},
+	} {
+		assertEqual(t, tt.name, tt.observed.answerFinder(toPeers) != nil, tt.want)
+	}
+}
+
+func TestAnswerOfAFrozenProcessMayPrecedeTheRestart(t *testing.T) {
+	untilReady := run.Span{Start: 2e9, End: 10e9}
+	o := &Observations{
+		restarts: map[string][]restart{"n1": {{Span: untilReady, firstAnswer: untilReady.End}}},
+		stalls:   map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, run.Span{Start: 1e9, End: 2e9})}},
+	}
+	o.noteAnswer("n1", run.Span{Start: 1.5e9, End: 3e9})
+	assertEqual(t, "first answer", o.restarts["n1"][0].firstAnswer, untilReady.End)
+}
+
+func TestWaitForAFailoverCountsForTheExitThatCausedIt(t *testing.T) {
+	confined := []run.State{run.Unexplained}
+	failover := func(states []run.State) *causes.Trigger {
+		return &causes.Trigger{Suspect: run.Suspect{Culprit: run.CulpritDown, Node: "n1"}, States: states}
+	}
+
+	for _, tt := range []struct {
+		name             string
+		trigger, earlier *causes.Trigger // earlier already accounts for the exit
+		wantMS           float64         // of the exit's row, which has 20 of 100 ms
+	}{
+		{"a failover", failover(confined), nil, 100},
+		{"a slowdown that outlasts it", failover(nil), nil, 20},
+		{"a replay of the log", failover(confined), &causes.Trigger{}, 20},
+	} {
+		exit := newRow(run.Exited, "n1", 20)
+		exit.isCause = true
+		exit.trigger = tt.earlier
+		f := findingBetween(clusterBreakdown(1e6, nil), clusterBreakdown(101e6, nil))
+		f.table = table{rows: []*row{exit}, total: 100e6}
+
+		f.annotate([]*causes.Trigger{tt.trigger})
+		assertEqual(t, tt.name, exit.ns/1e6, tt.wantMS)
+	}
+}
+
+func TestSlowFollowersAreSeveralWithWaitsOfTheirOwn(t *testing.T) {
+	base := clusterBreakdown(1e6, nil)
+	slowAt := func(nodes ...string) *timeBreakdown {
+		measured := measurementsByMeter{}
+		for _, node := range nodes {
+			measured[[2]string{node, fsyncCallMeter}] = waitMeasurement(30e6)
+		}
+		return clusterBreakdown(31e6, measured)
+	}
+
+	for _, tt := range []struct {
+		name     string
+		now      *timeBreakdown
+		isShared bool
+		want     []string
+	}{
+		{"both", slowAt("n2", "n3"), false, []string{"n2", "n3"}},
+		{"one", slowAt("n2"), false, nil},
+		{"the host's disk", slowAt("n2", "n3"), true, nil},
+	} {
+		r := newRow(run.InDisk, "n2", 30)
+		r.isShared = tt.isShared
+		assertEqual(t, tt.name, tt.now.slowFollowers(r, []*timeBreakdown{tt.now}, base), tt.want)
 	}
 }

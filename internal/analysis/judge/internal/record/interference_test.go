@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 )
 
 func TestQueueModelSeesOnlyTimedRequests(t *testing.T) {
@@ -27,5 +28,23 @@ func TestQueueModelSeesOnlyTimedRequests(t *testing.T) {
 	}
 	if want := []int64{1, history.BackgroundIDBase}; !slices.Equal(got, want) {
 		t.Errorf("got the operations %v, want %v", got, want)
+	}
+}
+
+func TestOnlyAClosedLoopOfBrownoutCannotQueue(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		load plan.Load
+		want bool
+	}{
+		{"an open loop", plan.Load{}, true},
+		{"a closed loop", plan.Load{Closed: true}, false},
+		{"a load tool", plan.Load{Closed: true, Tool: &plan.Tool{}}, true},
+	} {
+		rec := &Record{MeasuredOps: &history.Table{}}
+		rec.Plan.Load = tt.load
+		if got := rec.requestLoad().MayQueue; got != tt.want {
+			t.Errorf("%s: MayQueue is %t, want %t", tt.name, got, tt.want)
+		}
 	}
 }
