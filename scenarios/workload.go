@@ -40,6 +40,8 @@ type Workload struct {
 	Keepalive time.Duration `json:",omitempty"` // TCP keepalive interval of clients; default 15s, negative for none
 
 	NoCanaries bool `json:",omitempty"` // turns off the untimed writes to keys that are never overwritten
+	// NoExtraReads turns off the untimed reads during the load.
+	NoExtraReads bool `json:",omitempty"`
 
 	Tool *plan.Tool `json:",omitempty"` // external load tool; of the other fields, only Timeout applies to it
 	HTTP *HTTP      `json:",omitempty"` // requests to send if Kind is http
@@ -180,8 +182,11 @@ func workloadFields(w *Workload) []workloadField {
 			spec.DurationPattern, &w.Backoff, parseBackoff)},
 		{"keepalive", ownClients, w.Keepalive, keepaliveSpec(&w.Keepalive)},
 		{"canaries", keyValueLoad, w.NoCanaries, spec.Bool("if false, the `kv` workload writes no canaries. These are "+
-			"a few extra keys a second that are never overwritten, so that they reveal lost writes (default true)",
+			"a few extra keys a second that the load never overwrites, so that they reveal lost writes (default true)",
 			func(v bool) { w.NoCanaries = !v })},
+		{"extra_reads", keyValueLoad, w.NoExtraReads, spec.Bool("if false, the `kv` workload sends no untimed reads "+
+			"during the load. These ask followers, old and new leaders, and read a key after a crash before it is "+
+			"overwritten (default true)", func(v bool) { w.NoExtraReads = !v })},
 	}
 }
 
@@ -416,6 +421,7 @@ func (s *Scenario) planLoad() plan.Load {
 	l.Stratified = w.Load.Arrivals == StratifiedArrivals && w.hasSteadyRate(s.Timeline)
 	l.HTTP = w.planHTTPLoad()
 	l.NoCanaries = w.NoCanaries && keyValueLoad(&w) == ""
+	l.NoExtraReads = w.NoExtraReads && keyValueLoad(&w) == ""
 	choseEndpoints := !w.DefaultEndpoints || w.Endpoints != selector.Leader
 	l.LimitsGuarantee = s.Target.isDeclaredLinearizable() && choseEndpoints && !l.IsSpread()
 	if api := s.Target.clientAPI(); api != nil && l.Kind == "" {

@@ -363,6 +363,8 @@ type Load struct {
 
 	// NoCanaries turns off the untimed writes of a key-value load to keys that are never overwritten.
 	NoCanaries bool `json:"no_canaries,omitempty"`
+	// NoExtraReads turns off its untimed reads before the end: the audit reads, and those of followers and leaders.
+	NoExtraReads bool `json:"no_extra_reads,omitempty"`
 
 	// Settings holds the workload-specific settings, with defaults filled in.
 	Settings map[string]string `json:"settings,omitempty"`

@@ -62,6 +62,9 @@ const (
 	ChecksListed EventType = "checks.listed"
 	// ReplicasRead records the untimed reads of each replica. Data is a [ReplicaReadsData].
 	ReplicasRead EventType = "replicas.read"
+	// KeysDropped records that canaries were missing, and that the store also drops keys without any fault, as a cache
+	// does. Data is a [KeyDropsData].
+	KeysDropped EventType = "keys.dropped"
 	// TrialStarted records that a search begins its next trial, which is a generated fault plan or a crash point. Data
 	// is a [TrialData].
 	TrialStarted  EventType = "trial.started"

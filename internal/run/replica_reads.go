@@ -45,6 +45,11 @@ type ReplicaReads struct {
 	ComparedKeys int `json:"compared_keys"`
 	// Error is set if the replica served reads before the load, but failed to after it.
 	Error string `json:"error,omitempty"`
+
+	// HasNoPosition is set if only the last canary could show whether the replica has caught up. LacksWrites is set if
+	// it never returned that canary.
+	HasNoPosition bool `json:"has_no_position,omitempty"`
+	LacksWrites   bool `json:"lacks_writes,omitempty"`
 }
 
 // FollowerReads describes the reads of other replicas that a verdict on linearizability leaves out.

@@ -273,7 +273,7 @@ type Fault struct {
 	Bit    Bit    `json:"bit"`
 	Why    string `json:"why,omitempty"`
 	Brief  string `json:"brief,omitempty"`  // the main measurement, if Why has more
-	Remedy string `json:"remedy,omitempty"` // what to change in the scenario, if the fault was refused
+	Remedy string `json:"remedy,omitempty"` // what to change in the scenario, if the fault was refused or missed
 	Start  int64  `json:"start_ns"`
 	End    int64  `json:"end_ns"`
 	Healed Healed `json:"healed"`
@@ -415,6 +415,8 @@ type Consistency struct {
 
 	CheckedBy     *CheckedBy     `json:"checked_by,omitempty"`     // nil in older results, and without a key-value history
 	FollowerReads *FollowerReads `json:"follower_reads,omitempty"` // nil if the verdict covers all answered reads
+	// MayBeEvicted is set if the verdict is unknown, because the canaries may have displaced the keys that are missing.
+	MayBeEvicted  bool           `json:"may_be_evicted,omitempty"`
 	Disagreements []Disagreement `json:"disagreements,omitempty"`
 }
 
@@ -569,8 +571,10 @@ type Replicas struct {
 
 	// ComparedKeys is the number of keys on which each compared replica agreed with the others, if they have no digests.
 	ComparedKeys int `json:"compared_keys,omitempty"`
-	// NotCompared lists the replicas that caught up, but whose data could not be read.
+	// NotCompared lists the replicas that caught up or have no position, but whose data could not be read.
 	NotCompared []string `json:"not_compared,omitempty"`
+	// LackWrites lists the replicas without a position that still lacked acknowledged writes at the end.
+	LackWrites []string `json:"lack_writes,omitempty"`
 }
 
 // Replica is the digest of one node's state at an applied log index.
@@ -767,6 +771,8 @@ type Load struct {
 
 	Retries       int64 `json:"retries,omitempty"`        // number of retries sent
 	RetriesDenied int64 `json:"retries_denied,omitempty"` // retries that the retry budget denied
+
+	Extra *ExtraRequests `json:"extra_requests,omitempty"` // nil if there were no untimed requests
 
 	// CapacityClients is the number of concurrent clients that reached MaxPerS.
 	CapacityClients int `json:"capacity_clients,omitempty"`

@@ -157,6 +157,8 @@ type LoadData struct {
 	MinStallNS int64 `json:"still_least_ns,omitempty"`
 	// Pool is the utilization of the clients over time; nil if not recorded.
 	Pool *PoolData `json:"pool,omitempty"`
+	// Extra is nil if there were no untimed requests, or they were not counted.
+	Extra *ExtraRequests `json:"extra_requests,omitempty"`
 }
 
 // Lateness is the load generator's scheduling delay: the time from an operation's due time until its call if a client
