@@ -55,6 +55,7 @@ func (s *session) hasLeader() bool {
 // failovers. It turns them into notices for the load generator, which then reads each key before overwriting it.
 type lossDetector struct {
 	replicated, hasLeader bool
+	isSearch              bool // its faults end before they are measured
 	// activeDisruptions has the active faults, and the nodes that have exited and are not ready yet.
 	activeDisruptions map[string]disruption
 	failedOver        bool // whether the leader has changed since activeDisruptions was last empty
@@ -63,6 +64,16 @@ type lossDetector struct {
 type disruption struct {
 	effects plan.Effects
 	nodes   []string
+	// awaitsCall is set for a fault on calls that a read may make, until it is verified.
+	awaitsCall bool
+}
+
+func newDisruption(fired run.Event) disruption {
+	effects := plan.EffectsOf(fired.Kind, fired.Requested)
+	isOnDiskReads := plan.SubsystemOf(fired.Kind) == plan.SubsystemDisk && fired.Requested["op"] == "read"
+
+	d := disruption{effects: effects, awaitsCall: isOnDiskReads || effects.Any(plan.DelaysCode)}
+	return d.alsoAt(fired.Site())
 }
 
 // alsoAt returns the disruption with the nodes that a site touches. A node that a fault has left stays in it, since the
@@ -74,7 +85,8 @@ func (d disruption) alsoAt(site run.Site) disruption {
 	}
 
 	slices.Sort(nodes)
-	return disruption{effects: d.effects, nodes: slices.Compact(nodes)}
+	d.nodes = slices.Compact(nodes)
+	return d
 }
 
 // noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
@@ -96,7 +108,7 @@ func (d *lossDetector) noticeFor(e run.Event, isFailover bool) (workload.AuditNo
 		d.failedOver = d.failedOver || isFailover
 		notice.Loss = d.replicated && isFailover
 	case run.FaultFired:
-		fault := disruption{effects: plan.EffectsOf(e.Kind, e.Requested)}.alsoAt(e.Site())
+		fault := newDisruption(e)
 		d.activeDisruptions[e.Fault] = fault
 		if fault.effects.Any(plan.DropsConnections) {
 			notice.Hit = fault.nodes
@@ -108,11 +120,19 @@ func (d *lossDetector) noticeFor(e run.Event, isFailover bool) (workload.AuditNo
 			return workload.AuditNotice{}, false
 		}
 		d.activeDisruptions[e.Fault] = fault.alsoAt(e.Site())
+	case run.FaultMeasured:
+		fault := d.activeDisruptions[e.Fault]
+		if !fault.awaitsCall || e.Bit != run.EffectVerified {
+			return workload.AuditNotice{}, false
+		}
+		fault.awaitsCall = false
+		d.activeDisruptions[e.Fault] = fault
 	case run.FaultHealed, run.FaultFailed:
 		delete(d.activeDisruptions, e.Fault)
 		notice.Loss = silentFailover || (d.replicated && d.failedOver) // a deposed leader discards its writes
 	case run.ActionStarted, run.ActionEnded:
 		notice.Loss = silentFailover
+		notice.Handover = e.Type == run.ActionStarted && (e.Kind == plan.LeaderMove || e.Kind == plan.Exec)
 	default:
 		return workload.AuditNotice{}, false
 	}
@@ -129,10 +149,17 @@ func (d *lossDetector) addActiveDisruptions(notice *workload.AuditNotice) {
 		if !active.effects.Any(plan.EndsProcess) {
 			notice.Impaired = append(notice.Impaired, active.nodes...)
 		}
+		if active.awaitsCall && !d.isSearch {
+			notice.Unread = append(notice.Unread, active.nodes...)
+		}
+		if active.effects.Any(plan.StallsProcess | plan.DropsConnections) {
+			notice.Severed = append(notice.Severed, active.nodes...)
+		}
 	}
 
 	notice.Faulty = len(d.activeDisruptions) > 0
 	notice.RequestFault = effects.Any(plan.AltersRequests)
+	notice.Starved = effects.Any(plan.StarvesProcess)
 	notice.ReplicaOutage = d.replicated && effects.Any(plan.EndsProcess|plan.DropsConnections)
 }
 
@@ -144,6 +171,7 @@ func (s *session) forwardEvents() {
 		replicated: s.auditSpec.Replicated, hasLeader: s.hasLeader(),
 		activeDisruptions: map[string]disruption{},
 	}
+	w.isSearch = s.isSearch()
 	a, audits := s.load.(onlineChecker)
 	s.eventHook.Store(new(func(e run.Event, isFailover bool) {
 		s.healTracker.onEvent(e)

@@ -79,6 +79,30 @@ func TestNoticeNamesTheImpairedNodesAndOutages(t *testing.T) {
 	}
 }
 
+func TestNoticeSaysWhatTheUntimedRequestsMustLeaveAlone(t *testing.T) {
+	detector := lossDetector{replicated: true, hasLeader: true, activeDisruptions: map[string]disruption{}}
+	for _, step := range []struct {
+		event run.EventType
+		kind  string
+		bit   run.Bit
+		want  string // the unread nodes, the severed ones, whether one is starved, and whether a handover begins
+	}{
+		{run.FaultFired, "code.delay", "", "[n2] [] false false"},
+		{run.FaultMeasured, "code.delay", run.EffectAbsent, "[] [] false false"}, // no notice
+		{run.FaultFired, "net.delay", "", "[n2] [] false false"},
+		{run.FaultMeasured, "code.delay", run.EffectVerified, "[] [] false false"},
+		{run.ActionStarted, plan.LeaderMove, "", "[] [] false true"},
+		{run.FaultFired, "cpu.quota", "", "[] [] true false"},
+		{run.FaultFired, "process.pause", "", "[] [n2] true false"},
+	} {
+		event := run.Event{Type: step.event, Fault: step.kind, Kind: step.kind, Bit: step.bit, Nodes: []string{"n2"}}
+		notice, _ := detector.noticeFor(event, false)
+		if got := fmt.Sprint(notice.Unread, notice.Severed, notice.Starved, notice.Handover); got != step.want {
+			t.Errorf("%s of %s: %s, want %s", step.event, step.kind, got, step.want)
+		}
+	}
+}
+
 // An endRecordingLoad is a fake [loadSource] that records the end time that it was last given.
 type endRecordingLoad struct {
 	loadSource

@@ -34,6 +34,7 @@ type generatedLoad struct {
 	usesClientPrograms bool  // whether the clients are the user's own programs
 	hadFailures        bool  // whether some operations of the load did not succeed; set when Run returns
 	sent               int64 // the number of requests that the load sent; set when Run returns
+	wroteCanaries      bool  // set when Run returns
 }
 
 // newGeneratedLoad starts the load generator.
@@ -86,6 +87,7 @@ func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
 	report, err := g.Generator.Run(ctx, g.s.loadSpec())
 	g.hadFailures = report.Fail+report.Unknown > 0
 	g.sent = report.Sent
+	g.wroteCanaries = report.Extra != nil && report.Extra.Writes > 0
 	return report, err
 }
 
@@ -141,9 +143,8 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 			s.lastLogLineSuffix(cmp.Or(r.Node, s.firstServingNode())))
 	}
 	if first.CanaryError != "" {
-		s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(
-			"no canary keys were written, so an overwrite may hide a loss (%s); if the store takes only the "+
-				"scenario's keys, set workload.canaries: false", first.CanaryError)})
+		s.emitWarning("no canary keys were written, so writes that the load overwrote were not checked for loss (%s); "+
+			"workload.canaries: false accepts that", first.CanaryError)
 	}
 
 	s.readsReplicas = first.VisibleAtReplicas

@@ -487,6 +487,8 @@ func (s *session) loadSpec() workload.Spec {
 	}
 	entry := testbed.ResolveClientTarget(s.Plan, s.cluster)
 	sp.SkipSomeOps = s.Trials != nil && s.Trials.Hurry
+	sp.Unpaced = s.isSearch()
+	sp.HasCheckCommands = len(s.Plan.Checks) > 0
 	sp.Endpoints = entry.Endpoints
 	sp.Load.Endpoints = entry.Routing
 	sp.Target = entry.Protocol
@@ -503,6 +505,11 @@ func (s *session) loadSpec() workload.Spec {
 	}
 	sp.BaselineEnd = firstChange(s.Plan, sp.End)
 	return sp
+}
+
+// isSearch reports whether the run looks for bugs, or replays such a run, and so measures no latency.
+func (s *session) isSearch() bool {
+	return s.Plan.Search != nil || (s.Trials != nil && !s.Trials.MeasureLatency())
 }
 
 // firstChange returns the planned start of the first fault, action or change of load, or end if that is earlier.
@@ -540,9 +547,11 @@ func (s *session) runTimeline(ctx context.Context) error {
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.capacity.PerS, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
 		CapacityClients: s.capacity.Clients, CapacityBound: s.capacity.Bound,
-		Compression: s.Plan.Load.Compression, ReadsBeforeOverwrite: s.Plan.Load.Source().Keyed,
-		StaleReads:      s.auditSpec.AwaitConvergence,
-		ZeroMonotonicNS: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
+		Compression:          s.Plan.Load.Compression,
+		ReadsBeforeOverwrite: s.Plan.Load.Source().Keyed && !s.Plan.Load.NoExtraReads,
+		StaleReads:           s.auditSpec.AwaitConvergence,
+		ZeroMonotonicNS:      s.clock.Zero(),
+		ZeroTime:             s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
 	// The load and the faults end by themselves. When the last of them has ended, the other goroutines are cancelled.

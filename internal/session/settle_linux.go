@@ -83,7 +83,10 @@ func (s *session) verifyFinalState(ctx context.Context) error {
 		err = v.verify(ctx, readTimeout, settled, record)
 	}
 	if err == nil && healthy && settled {
-		err = s.runChecks(ctx)
+		err = errors.Join(s.removeCanaries(ctx), s.runChecks(ctx))
+	}
+	if err == nil {
+		err = s.explainMissingCanaries(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }

@@ -47,6 +47,15 @@ type AuditNotice struct {
 	ReplicaOutage bool `json:"replica_outage,omitempty"`
 	// Impaired lists the nodes that an active fault may pause, starve or cut off.
 	Impaired []string `json:"impaired,omitempty"`
+	// Severed lists those among them that the fault pauses or cuts off, and does not merely slow down.
+	Severed []string `json:"severed,omitempty"`
+	// Handover is set if an action has just begun that may ask a leader to hand over.
+	Handover bool `json:"handover,omitempty"`
+	// Unread lists the nodes that are spared the routine untimed reads, because those could verify a fault on them that
+	// the load never meets.
+	Unread []string `json:"unread,omitempty"`
+	// Starved is set while a fault keeps a node short of CPU time or memory.
+	Starved bool `json:"starved,omitempty"`
 	// Hit lists the nodes on which, or on whose links, a fault that drops connections has just begun.
 	Hit []string `json:"hit,omitempty"`
 }
@@ -111,7 +120,7 @@ func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
 			(s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
 	}
 	a.epoch.Store(firstEpoch)
-	if final != nil && final("").Kind == history.Get {
+	if final != nil && final("").Kind == history.Get && !s.Load.NoExtraReads {
 		a.auditedEpochs = make([]atomic.Uint32, max(s.Load.Keys, 0))
 	}
 	if countsStaleReads := s.ReplicaReads != nil && !s.ReplicaReads.InHistory; a.StaleReads || countsStaleReads {

@@ -103,6 +103,7 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
 	ctx := &deadlineContext{deadline: l.clock.Time(until), audit: l.audit}
 	defer ctx.stop()
+	l.extraReads.Add(1)
 	rep := r.Do(ctx, req)
 	op.Due = op.Call
 	op.Return = int64(l.clock.Now())

@@ -119,6 +119,7 @@ const apiMismatchInterval = 4
 func (c *caller) prepare(a *attempt, it plannedOp) {
 	c.sendToPlannedNode(a.slot)
 	kind := history.Kind(it.row.Kind)
+	it.row.Key = c.room.keyFor(kind, it.row.Key)
 	if it.paddedValue == "" && it.row.Value != "" {
 		it.paddedValue = c.spec.padding().PadForKind(kind, it.row.Value)
 	}
@@ -260,8 +261,6 @@ func (c *caller) record(a *attempt) {
 	if c.watcher != nil {
 		sampleCPU(&c.checkerCPU, sent, func() { c.watcher.check(op, c.clock.Now) })
 	}
-	if op.Outcome == history.OK {
-		c.noteSuccess(op)
-	}
 	c.meter.Add(opstats.LatencyRule{Timeout: int64(c.spec.Load.Timeout)}.Latency(op))
+	c.noteOutcome(op)
 }

@@ -1,203 +1,210 @@
 package workload
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
-	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/plan"
 )
 
-// A load rewrites its keys so often that it repairs a damaged replica before any check sees the damage. A canary is a
-// key that is written only once, so a replica that has lost it lacks it for good.
+// A load rewrites its keys so often that it repairs a damaged replica before any check sees the damage. A canary is an
+// extra key that is left alone, so a replica that has lost it lacks it for good. Some canaries are changed or deleted
+// exactly once, which exposes a replica that keeps old data.
+//
+// The store is the user's, and may count, limit or drop its keys:
+//
+//   - canary_preflight.go finds out whether it can take canaries.
+//   - canary_room.go hands their keys to the load if it is full.
+//   - canary_removal.go removes them before the user's check commands run.
+//   - canary_drops.go tells their expiry or eviction from a loss.
 
 const (
+	// maxCanaries limits the writes of canaries in one load.
 	maxCanaries = 2000
 	// maxCanaryBytes keeps the canaries from filling the store or a link.
 	maxCanaryBytes = 32
-	// minCanaryTestTime is how long a store gets to accept and return a test canary.
-	minCanaryTestTime = 5 * time.Second
+	// canaryKeyBase is far above the keys of a load and of a store's own data, and still fits in 31 bits.
+	canaryKeyBase = 1_900_000_000
+	// rewritableCanaries is the number of canaries that are kept for a rewrite. They are older than the fault that
+	// calls for it, so every replica has them.
+	rewritableCanaries = 4
+	// closingCanaries follow the load, and show which replicas have caught up.
+	closingCanaries = 2
 )
 
-// canaries holds the state of a load's canary keys. Only one goroutine uses the client.
-type canaries struct {
-	kind   history.Kind // the operation that writes them; "" if there are none
-	client *untimedClient
+// canaryKey returns the key of canary n. It has the usual form, because a client program may parse its number.
+func canaryKey(n int) string { return keyName(canaryKeyBase + n) }
 
-	schedule   canarySchedule
-	failedOver chan struct{}
+func isCanary(key string) bool { return keyNumber(key) >= canaryKeyBase }
 
-	mu           sync.Mutex
-	sent         []string // the keys that may have a value
-	acknowledged []string
-	abandonWrite context.CancelFunc // ends the wait for the write in flight; nil before the first one
+// A canaryWriter writes a load's canaries. Only one goroutine uses it, apart from the schedule and abandonWrite.
+type canaryWriter struct {
+	kind      history.Kind // the operation that inserts them; "" if there are none
+	canDelete bool
+	client    *untimedClient
+	schedule  canarySchedule
+
+	log          *history.Log
+	clientNumber int
+	writes       int
+	rewrites     int
+
+	mu     sync.Mutex
+	cancel context.CancelFunc // ends the wait for the write in flight; nil before the first one
 }
 
-// canaryKey returns the key of canary n, counted from 1. It has the usual form, because a client program may parse its
-// number. The load's keys, their spare keys and the first write take the lower numbers.
-func canaryKey(load plan.Load, n int) string { return keyName(2*load.Keys + n) }
+// abandonWrite ends the wait for the write in flight, if there is one.
+func (w *canaryWriter) abandonWrite() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 
-func isCanary(load plan.Load, key string) bool { return keyNumber(key) > 2*load.Keys }
-
-// canaryKind returns the operation that writes a load's canaries, or "" if the load has none.
-func canaryKind(load plan.Load) history.Kind {
-	writes := slices.DeleteFunc(load.Kinds(), func(kind string) bool { return history.Kind(kind).IsRead() })
-	switch {
-	case load.NoCanaries || load.Kind != "" || len(writes) == 0:
-		return ""
-	case slices.Contains(writes, string(history.Append)) && !slices.Contains(writes, string(history.Put)):
-		return history.Append // The store may have no put.
+	if w.cancel != nil {
+		w.cancel()
 	}
-	return history.Put
-}
-
-// enableCanaries turns the canaries on, unless the store fails to keep a key beyond the highest of them. It then
-// returns the reason.
-func (p *pool) enableCanaries(ctx context.Context) (whyNot string) {
-	load := p.spec.Load
-	kind := canaryKind(load)
-	if kind == "" {
-		return ""
-	}
-
-	to := p.spec.leaderCluster()
-	if hasLeader := p.spec.ReplicaReads != nil && p.spec.ReplicaReads.HasLeader; !hasLeader && !load.IsSpread() {
-		to.Routing = load.Endpoints
-	}
-	client := &untimedClient{dialer: p.dialer, to: to, timeout: max(load.Timeout, minFinalTimeout)}
-
-	// No operation of the history writes this value; see [pool.calibrationRequest].
-	test := history.Request{Kind: kind, Key: canaryKey(load, maxCanaries+1)}
-	test.Value = history.Padding{Size: min(load.ValueSize, maxCanaryBytes)}.PadForKind(kind, "cv1")
-	if err := client.testWrite(ctx, test); err != nil {
-		client.close()
-		return errorText(err)
-	}
-
-	p.freeHTTPWorker(client)
-	p.canaries.kind = kind
-	p.canaries.client = client
-	return ""
-}
-
-// testWrite repeats a write until it is acknowledged, and then a read until it returns the value.
-func (c *untimedClient) testWrite(ctx context.Context, write history.Request) error {
-	if err := c.open(ctx); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, max(minCanaryTestTime, 2*c.timeout))
-	defer cancel()
-
-	for _, req := range []history.Request{write, {Kind: history.Get, Key: write.Key}} {
-		var firstErr error
-		succeeded := retryUntilOK(ctx, func() bool {
-			reply := c.do(ctx, req)
-			firstErr = cmp.Or(firstErr, reply.Err)
-			hasValue := reply.Found != nil && strings.HasSuffix(*reply.Found, write.Value)
-			return reply.Outcome == history.OK && (hasValue || !req.Kind.IsRead())
-		})
-		if !succeeded {
-			return fmt.Errorf("%s %s: %w", req.Kind, req.Key, cmp.Or(firstErr, errors.New("the value is missing")))
-		}
-	}
-	return nil
-}
-
-func (c *canaries) handleNotice(n AuditNotice) {
-	c.schedule.handleNotice(n)
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if n.Failover && c.abandonWrite != nil { // The writer may be waiting for the old leader.
-		c.abandonWrite()
-		wake(c.failedOver)
-	}
-}
-
-// keys returns the canaries that may have a value, and those that must have one, each in the order of their writes.
-func (c *canaries) keys() (sent, acknowledged []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.sent), slices.Clone(c.acknowledged)
 }
 
 // writeCanaries writes each canary when it is due, until the load ends.
 func (l *load) writeCanaries() {
-	log := l.rec.Log()
-	clientNumber := l.newClientNumber()
+	w := &l.canaryWriter
+	w.log = l.rec.Log()
+	w.clientNumber = l.newClientNumber()
 
-	for n := 1; n <= maxCanaries && l.awaitCanary(); n++ {
-		l.canaries.schedule.scheduleNext(&l.spec, l.clock.Now(), maxCanaries-n+1)
-		op := l.sendCanary(n)
-		if op.Outcome == history.Fail {
-			continue
+	const maxWritesPerRound = 2
+	for w.writes+maxWritesPerRound+closingCanaries <= maxCanaries && l.awaitCanary() {
+		l.writeCanaryInTurn(func(t turn) {
+			w.schedule.scheduleNext(&l.spec, l.clock.Now(), maxCanaries-w.writes)
+			if isStalled := t.key == ""; isStalled || !l.rewriteCanary() {
+				l.insertCanary(canaryKept)
+			}
+		})
+
+		canRewrite := w.canDelete || w.kind == history.Put
+		if canRewrite && len(l.canaries.keysIn(canaryRewritable)) < rewritableCanaries && l.pacer.isPacing() {
+			l.writeCanaryInTurn(func(turn) { l.insertCanary(canaryRewritable) })
 		}
+	}
 
-		op.Client = clientNumber
-		log.Add(op)
-		l.checkOnline(op)
-		l.canaries.add(op)
-		if op.Outcome == history.Unknown {
-			clientNumber = l.newClientNumber()
-			continue
+	<-l.untimed.sending.Done()
+	for range closingCanaries {
+		if l.replicas.all != nil && l.hasWritten.Load() && l.mayWriteCanary() {
+			l.insertCanary(canaryKept)
 		}
-
-		l.noteLeaderWrite(op)
-		l.freeHTTPWorker(l.canaries.client)
 	}
 }
 
 // awaitCanary waits until a canary is due. It returns false when the load has ended.
 func (l *load) awaitCanary() bool {
-	for l.untimed.sending.Err() == nil {
-		select {
-		case <-l.untimed.sending.Done():
-		case <-l.canaries.schedule.due:
-			return true
-		case <-l.canaries.failedOver:
-			// The load's clients may all be waiting for the old leader, which can only be asked for a newer write.
-			if l.inFlight.Load() > 0 && !l.isUntimedPaused.Load() {
-				return true
-			}
-		}
+	select {
+	case <-l.untimed.sending.Done():
+		return false
+	case <-l.canaryWriter.schedule.due:
+		return l.untimed.sending.Err() == nil && !l.room.isFull.Load()
 	}
-	return false
 }
 
-// sendCanary writes canary n once.
-func (l *load) sendCanary(n int) *history.Op {
-	c := &l.canaries
-	op, req := l.newOp(history.CanaryIDBase+int64(n), c.kind, canaryKey(l.spec.Load, n))
+func (l *load) mayWriteCanary() bool {
+	return l.untimed.awaiting.Err() == nil && !l.isUntimedPaused.Load() && !l.room.isFull.Load()
+}
+
+// writeCanaryInTurn calls write in the next turn, unless the load ends first.
+func (l *load) writeCanaryInTurn(write func(turn)) {
+	t, ok := l.pacer.awaitTurn(l.untimed.sending, history.Put)
+	if !ok {
+		return
+	}
+
+	defer t.end()
+	if l.mayWriteCanary() {
+		write(t)
+	}
+}
+
+func (l *load) insertCanary(state canaryState) {
+	w := &l.canaryWriter
+	write := l.sendCanary(w.kind, canaryKey(w.writes+1))
+	l.canaries.noteWrite(write, state)
+	l.room.noteWrite(write, true)
+}
+
+// rewriteCanary changes or deletes a canary if that is due, and reports whether it did. Appends need no change, because
+// the load's own stay visible.
+func (l *load) rewriteCanary() bool {
+	w := &l.canaryWriter
+	keys := l.canaries.keysIn(canaryRewritable)
+	if len(keys) == 0 || !w.schedule.takeRewrite() {
+		return false
+	}
+
+	w.rewrites++
+	if w.canDelete && (w.rewrites%2 == 1 || w.kind != history.Put) {
+		l.canaries.noteWrite(l.sendCanary(history.Delete, keys[0]), canaryDeleted)
+	} else {
+		l.canaries.noteWrite(l.sendCanary(history.Put, keys[0]), canaryKept)
+	}
+	return true
+}
+
+// sendCanary sends one write, and records it unless it certainly failed.
+func (l *load) sendCanary(kind history.Kind, key string) *history.Op {
+	w := &l.canaryWriter
+	w.writes++
+	op, req := l.newCanaryOp(history.CanaryIDBase+int64(w.writes), kind, key)
+
+	ctx, cancel := context.WithCancel(l.untimed.awaiting)
+	defer cancel()
+	w.mu.Lock()
+	w.cancel = cancel
+	w.mu.Unlock()
+
+	if op.Value != nil {
+		l.audit.versions.begin(key, *op.Value)
+	}
+	l.sendUntimed(ctx, w.client, op, req)
+	l.freeHTTPWorker(w.client)
+	if kind == history.Delete && op.Outcome == history.OK && !l.knowsReplyToDelete() {
+		op.Outcome = history.Unknown
+		op.Error = "the load has no delete, so the reply to one was not tested"
+	}
+
+	l.audit.versions.noteOutcome(op)
+	l.recordCanaryWrite(op)
+	return op
+}
+
+func (p *pool) newCanaryOp(id int64, kind history.Kind, key string) (*history.Op, history.Request) {
+	if kind == history.Delete { // It removes the key, even if the load's deletes write tombstones.
+		op := &history.Op{ID: id, Key: key, Kind: kind, Phase: history.Background}
+		return op, history.Request{Kind: kind, Key: key}
+	}
+
+	op, req := p.newOp(id, kind, key)
 	op.Phase = history.Background
-	if l.spec.Load.ValueSize > maxCanaryBytes {
-		*op.Value = history.WithSizeSuffix(c.kind, *op.Value, maxCanaryBytes)
-		req.Value = l.spec.padding().PadForKind(c.kind, *op.Value)
+	if p.spec.Load.ValueSize > maxCanaryBytes {
+		*op.Value = history.WithSizeSuffix(kind, *op.Value, maxCanaryBytes)
+		req.Value = p.spec.padding().PadForKind(kind, *op.Value)
 	}
-
-	ctx, abandon := context.WithCancel(l.untimed.awaiting)
-	defer abandon()
-	c.mu.Lock()
-	c.abandonWrite = abandon
-	c.mu.Unlock()
-
-	l.audit.versions.begin(op.Key, *op.Value)
-	l.sendUntimed(ctx, c.client, &op, req)
-	l.audit.versions.noteOutcome(&op)
-	return &op
+	return &op, req
 }
 
-func (c *canaries) add(write *history.Op) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// knowsReplyToDelete reports whether a successful reply to a delete is an acknowledgement. An HTTP API may also refuse
+// with 200, and its preflight learns only the replies to the load's operations.
+func (p *pool) knowsReplyToDelete() bool {
+	isHTTPAPI := p.spec.Load.RemovesKeys
+	return !isHTTPAPI || slices.Contains(p.spec.Load.Kinds(), string(history.Delete))
+}
 
-	c.sent = append(c.sent, write.Key)
-	if write.Outcome == history.OK {
-		c.acknowledged = append(c.acknowledged, write.Key)
+func (l *load) recordCanaryWrite(op *history.Op) {
+	w := &l.canaryWriter
+	if op.Outcome == history.Fail {
+		return
+	}
+
+	op.Client = w.clientNumber
+	w.log.Add(op)
+	if op.Outcome == history.Unknown {
+		w.clientNumber = l.newClientNumber()
+	} else if op.Kind != history.Delete {
+		l.noteLeaderWrite(op)
 	}
 }

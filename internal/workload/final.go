@@ -42,8 +42,7 @@ type FinalReadResult struct {
 	Elapsed time.Duration `json:"took_ns"`
 }
 
-// A keyBitmap is a set of keys with one bit for each key number. It holds the keys for which a load has sent a write,
-// whatever the outcome.
+// A keyBitmap is a set of keys with one bit for each key number. It ignores keys beyond its size.
 type keyBitmap []atomic.Uint64
 
 func newKeyBitmap(keys int) keyBitmap { return make(keyBitmap, (max(keys, 0)+63)/64) }
@@ -52,6 +51,17 @@ func (b keyBitmap) add(key string) {
 	if i := keyNumber(key); i >= 0 && i/64 < len(b) {
 		b[i/64].Or(1 << (i % 64))
 	}
+}
+
+func (b keyBitmap) remove(key string) {
+	if i := keyNumber(key); i >= 0 && i/64 < len(b) {
+		b[i/64].And(^uint64(1 << (i % 64)))
+	}
+}
+
+func (b keyBitmap) has(key string) bool {
+	i := keyNumber(key)
+	return i >= 0 && i/64 < len(b) && b[i/64].Load()&(1<<(i%64)) != 0
 }
 
 func (b keyBitmap) keys() (keys []string) {
@@ -153,6 +163,7 @@ func (p *pool) readKeys(
 			if op.Outcome != history.OK {
 				return false
 			}
+			p.canaries.noteRead(&op)
 			if _, inDoubt := p.inDoubtKeys.Load(op.Key); inDoubt {
 				if before, _ := seen.Swap(op.Key, op.Data); before != op.Data {
 					differs.Store(true)
@@ -162,6 +173,11 @@ func (p *pool) readKeys(
 				return true
 			}
 
+			if op.Result == nil && p.canaries.isMissing(op.Key) && !p.awaitsMissingCanaries {
+				// It may have expired, and so might the load's keys during the wait; see [pool.explainMissingCanaries].
+				op.Phase = history.Background
+				return true
+			}
 			if waited := time.Duration(op.Call) - began; waited >= maxWait {
 				req.Data = payload.Waited(waited)
 				p.applyReply(&op, req, &rep, new(string))

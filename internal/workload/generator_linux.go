@@ -463,8 +463,31 @@ func (g *Generator) OpenReplicaReaders(ctx context.Context, s Spec) ([]string, e
 func (g *Generator) CompareReplicas(ctx context.Context, s Spec, want ReplicaComparison) (run.ReplicaReadsData, error) {
 	lastRound := dialTimeout + minKeysPerReplica*max(s.Load.Timeout, minFinalTimeout)
 	call := controlCall{Verb: "compare_replicas", Spec: &s, Comparison: want}
-	a, err := g.callWithTimeout(ctx, maxPatienceFactor*want.Patience+lastRound, call)
+	a, err := g.callWithTimeout(ctx, (1+maxPatienceFactor)*want.Patience+lastRound, call)
 	return a.ReplicaReads, err
+}
+
+// canaryPassTimeLimit guards against a hung process while the canaries are removed or tested.
+const canaryPassTimeLimit = 10 * time.Minute
+
+// RemoveCanaries deletes the canaries, waits up to patience for the replicas to follow, and returns how many are left.
+func (g *Generator) RemoveCanaries(
+	ctx context.Context, s Spec, replicas []string, patience time.Duration,
+) (left int, _ error) {
+	want := ReplicaComparison{MustServe: replicas, Patience: patience}
+	call := controlCall{Verb: "remove_canaries", Spec: &s, Comparison: want}
+	a, err := g.callWithTimeout(ctx, canaryPassTimeLimit+patience, call)
+	return a.CanariesLeft, err
+}
+
+// ExplainMissingCanaries tests whether the store drops unused keys, if a canary was missing. The test writes to the
+// store. elapsed is the time since the start of the load.
+func (g *Generator) ExplainMissingCanaries(
+	ctx context.Context, s Spec, elapsed time.Duration,
+) (run.KeyDropsData, error) {
+	call := controlCall{Verb: "explain_canaries", Spec: &s}
+	a, err := g.callWithTimeout(ctx, canaryPassTimeLimit+maxExpiryWait(elapsed), call)
+	return a.KeyDrops, err
 }
 
 // Finish writes the history and ends the process. If the process has already exited, Finish recovers the history from

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -37,6 +38,8 @@ type tenure struct {
 	keepalive chan struct{} // wakes one of the readers
 	usedAt    int64         // when it last did so
 
+	mayHandOver bool // see [AuditNotice.Handover]
+
 	active context.Context // ends with the tenure
 	end    context.CancelFunc
 	// successorKey receives, once for each reader, a key that the next leader has written, if the node is to be asked.
@@ -58,6 +61,7 @@ type leaderReaders struct {
 	current  map[int]*tenure // by shard
 	latest   map[nodeShard]*tenure
 	impaired []string // see [AuditNotice.Impaired]
+	severed  []string // see [AuditNotice.Severed]
 	counts   run.OldLeaderReads
 }
 
@@ -75,9 +79,11 @@ func (r *leaderReaders) handleNotice(n AuditNotice) (hasHitLeader bool) {
 
 	for _, t := range r.current {
 		hasHitLeader = hasHitLeader || slices.Contains(n.Hit, t.node)
+		t.mayHandOver = t.mayHandOver || n.Handover
 	}
 
 	r.impaired = n.Impaired
+	r.severed = n.Severed
 	for _, t := range r.latest {
 		if t.node == n.Exited { // The node's next process has never led.
 			t.abandon()
@@ -86,10 +92,19 @@ func (r *leaderReaders) handleNotice(n AuditNotice) (hasHitLeader bool) {
 	return hasHitLeader
 }
 
+// wasDeposed reports whether a fault has ended a tenure. A leader that has handed over in good health, or on request,
+// is an ordinary follower, which may lag.
+func (r *leaderReaders) wasDeposed(t *tenure) bool {
+	if t.mayHandOver {
+		return slices.Contains(r.severed, t.node)
+	}
+	return slices.Contains(r.impaired, t.node)
+}
+
 // noteLeaderWrite follows the node that has acknowledged a write for the leader. It does not block.
 func (l *load) noteLeaderWrite(write *history.Op) {
 	replica := l.replicas.named(write.Node)
-	if replica == nil || !l.spec.ReplicaReads.LeaderMayChange {
+	if replica == nil || !l.readsNodes() || !l.spec.ReplicaReads.LeaderMayChange {
 		return
 	}
 
@@ -105,8 +120,7 @@ func (l *load) noteLeaderWrite(write *history.Op) {
 	case t.node == write.Node:
 		t.keepAlive(write.Return, len(r.current))
 	case write.Call >= t.since+int64(minTenure):
-		// A leader that has handed over in good health is an ordinary follower, which may lag.
-		if slices.Contains(r.impaired, t.node) {
+		if r.wasDeposed(t) {
 			for range cap(t.successorKey) {
 				t.successorKey <- write.Key
 			}
@@ -150,7 +164,9 @@ func (l *load) beginTenure(leader *replicaReader, shard int) {
 	l.leaders.latest[id] = t
 	l.leaders.current[shard] = t
 
-	canaries, _ := l.canaries.keys() // A replica may also have kept a canary that the others have discarded.
+	// A replica may also have kept a canary that the others have discarded. One that is still rewritable may be
+	// rewritten through the next leader.
+	canaries := l.canaries.keysIn(canaryKept, canaryDeleted, canaryInDoubt)
 	for i := range readers {
 		l.untimed.Go(func() {
 			client := leader.another()
@@ -173,18 +189,12 @@ func (l *load) readCanariesFromNewLeader(ctx context.Context, t *tenure, client 
 	stride := 1 + len(canaries)/maxCanariesPerLeader
 
 	for i := len(canaries) - 1; i >= 0; i -= stride {
-		var read *history.Op
-		retrying, cancel := context.WithTimeout(t.active, 2*client.timeout)
-		isAnswered := t.active.Err() == nil && !l.isUntimedPaused.Load() && retryUntilOK(retrying, func() bool {
-			read = l.readUntimed(ctx, client, canaries[i])
-			return read.Outcome == history.OK
-		})
-		cancel()
-		if !isAnswered {
+		read := l.readFromNewLeader(ctx, t, client, canaries[i])
+		if read == nil {
 			return
 		}
 
-		if mayBeStale := l.audit.StaleReads && read.Result == nil; !mayBeStale {
+		if mayBeStale := !l.audit.versions.isCurrent(read); !mayBeStale {
 			read.Phase = history.Audit
 		}
 		l.recordUntimedRead(client, read, history.NewLeaderIDBase)
@@ -192,10 +202,46 @@ func (l *load) readCanariesFromNewLeader(ctx context.Context, t *tenure, client 
 	}
 }
 
+// readFromNewLeader repeats a read until it is answered. It returns nil if that takes too long, or the tenure ends.
+func (l *load) readFromNewLeader(ctx context.Context, t *tenure, client *untimedClient, key string) *history.Op {
+	for giveUpAt := clock.Never; l.clock.Now() < giveUpAt; {
+		read := l.readInTurn(ctx, t, client, key)
+		if read == nil || read.Outcome == history.OK {
+			return read
+		}
+
+		giveUpAt = min(giveUpAt, time.Duration(read.Call)+2*client.timeout)
+		sleepFor(t.active, replicaRetryPause)
+	}
+	return nil
+}
+
+// readInTurn reads a key from a leader in the next turn. It returns nil if the tenure or the load ends first.
+func (l *load) readInTurn(ctx context.Context, t *tenure, client *untimedClient, key string) *history.Op {
+	if !l.spec.Unpaced { // A search has short tenures, in which there are fewer writes than canaries.
+		waiting, cancel := context.WithCancel(t.active)
+		defer cancel()
+		defer context.AfterFunc(l.untimed.sending, cancel)()
+
+		turn, ok := l.pacer.awaitTurn(waiting, history.Get)
+		if !ok {
+			return nil
+		}
+		defer turn.end()
+	}
+
+	if t.active.Err() != nil || l.isUntimedPaused.Load() {
+		return nil
+	}
+	return l.readUntimed(ctx, client, key)
+}
+
 // awaitSuccessor keeps a connection to the leader open. It returns the key for which to ask it, or "".
 func (l *load) awaitSuccessor(ctx context.Context, t *tenure, client *untimedClient) (key string) {
 	for l.spec.ReplicaReads.HasFaults && t.active.Err() == nil && l.untimed.sending.Err() == nil {
-		client.get(ctx, l.testKey)
+		if !l.replicas.named(t.node).isSpared.Load() {
+			l.readInTurn(ctx, t, client, l.testKey)
+		}
 		select {
 		case <-t.keepalive:
 		case <-t.active.Done():

@@ -51,9 +51,9 @@ type pool struct {
 	logs             []*history.Log
 	clientNumbers    []int // each client's number in the history, indexed by slot
 	lastSeen         lastSeenValues
-	writtenBitmap    keyBitmap
-	multiKeyWrites   sync.Map // keys written by multi-key requests; see [catalog.Workload.WrittenKeys]
-	inDoubtKeys      sync.Map // keys of multi-key writes whose outcome is unknown
+	writtenBitmap    keyBitmap // the keys for which the load has sent a write, whatever the outcome
+	multiKeyWrites   sync.Map  // keys written by multi-key requests; see [catalog.Workload.WrittenKeys]
+	inDoubtKeys      sync.Map  // keys of multi-key writes whose outcome is unknown
 	ledger           catalog.QueueLedger
 	audit            *lossAudit
 	streak           successStreak
@@ -61,12 +61,9 @@ type pool struct {
 	sessions         []*session  // one session for each of the workload's actors
 	actors           *actorGroup // nil until the load starts
 
-	// These fields belong to the untimed requests; see untimed.go.
-	replicas        replicaReaders
-	leaders         leaderReaders
-	canaries        canaries
-	isUntimedPaused atomic.Bool // see [AuditNotice.RequestFault]
-	testKey         string      // a key that the load does not overwrite, for reads whose answer does not matter
+	watcher *violationWatcher // nil if there is no online checker
+
+	untimedState
 
 	bypassProxy       bool // audit reads go directly to the replicas behind a proxy
 	preloaded         bool // every key has a value
@@ -134,6 +131,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	}
 	p.nextClientNumber.Store(int64(spec.Load.Clients))
 	p.initUntimedRequests()
+	p.watcher = p.newViolationWatcher()
 	if err := p.dialActors(ctx, d); err != nil {
 		p.close()
 		return nil, fmt.Errorf("start clients: %w", err)
@@ -165,7 +163,7 @@ func (p *pool) close() {
 func (p *pool) closeClients() {
 	p.shrinkTo(0)
 	p.readers.close()
-	p.canaries.client.close()
+	p.canaryWriter.client.close()
 }
 
 // A load holds the state of one call of [pool.run], which sends the scheduled operations with the pool's clients.
@@ -178,11 +176,11 @@ type load struct {
 	rotation    *nodeRotation // nil if the clients choose the nodes
 	retry       *retryPolicy
 	untimed     untimedRequests
+	pacer       *pacer    // nil if there are no untimed requests
 	jobs        chan job  // passes jobs to idle worker goroutines
 	spawnWorker func(job) // starts a new worker goroutine with a first job
 	sleepFunc   func(ctx context.Context, until time.Time) error
 
-	watcher                         *violationWatcher // nil if there is no online checker
 	meter                           LatencyMeter
 	inFlight, maxInFlight, retries  atomic.Int64
 	ok, fail, unknown, sent, unsent atomic.Int64
@@ -221,15 +219,12 @@ func (p *pool) run(
 	defer p.shrinkTo(sizes.base) // the final reads may need the connections
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	if p.spec.CheckOnline && !p.audit.AwaitConvergence && p.workload.NewOnlineChecker != nil {
-		l.watcher = &violationWatcher{
-			online: p.workload.NewOnlineChecker(), preloaded: p.preloaded,
-			onViolation: func(v Violation) {
-				stop()
-				if notify != nil {
-					notify(LoadUpdate{Violation: &v})
-				}
-			},
+	if p.watcher != nil {
+		p.watcher.onViolation = func(v Violation) {
+			stop()
+			if notify != nil {
+				notify(LoadUpdate{Violation: &v})
+			}
 		}
 	}
 
@@ -382,6 +377,7 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 	defer d.stop()
 	now := l.clock.Now()
 	maintainedAt := now
+	lastSentAt := now
 	for it := d.next(); l.isRunningAt(it.due); {
 		// Wake up at least once per interval, so that the generator detects its own stalls even at a low rate.
 		wake := min(it.due, now+stallCheckInterval)
@@ -401,6 +397,7 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 				continue
 			}
 			l.offeredOps++
+			lastSentAt = now
 			it.dispatchDelay = now - it.due
 			if slot, free := l.dispatcher.offer(it, l.laneOf(it.row), now); free {
 				it.clientWasFree = true
@@ -408,8 +405,8 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 			}
 		}
 		d.startReads(ctx, int(l.offeredOps-offered)+1)
-		if l.canaries.kind != "" {
-			l.canaries.schedule.noteUpcomingOps(it, d, now)
+		if l.pacer != nil {
+			l.pacer.noteSchedule(lastSentAt, it.due)
 		}
 	}
 }
@@ -610,6 +607,8 @@ func (l *load) report() Report {
 			P999: l.lateness.Quantile(0.999), Max: l.lateness.Max(), N: l.lateness.N(),
 		},
 	}
+	r.Extra = l.countExtraRequests()
+
 	d := l.clock.Now() - l.spec.Start
 	if end := l.endedAt.Load(); end != 0 { // end is 0 if the load was stopped early
 		d = min(d, time.Duration(end)-l.spec.Start)

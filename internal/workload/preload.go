@@ -79,8 +79,10 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(LoadUpdate)) e
 	return err
 }
 
-// noteWriteBeforeLoad tells the audit and the final reads of a write that may have taken effect.
+// noteWriteBeforeLoad tells the checks of a write that may have taken effect.
 func (p *pool) noteWriteBeforeLoad(op *history.Op) {
+	p.checkOnline(op)
+	p.room.held.add(op.Key)
 	p.writtenBitmap.add(op.Key)
 	p.audit.noteWrite(op.Key, firstEpoch)
 	if op.Value != nil {

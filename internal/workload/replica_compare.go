@@ -44,8 +44,9 @@ type ReplicaComparison struct {
 // it, or one of them fails although it must serve.
 func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run.ReplicaReadsData, error) {
 	defer p.replicas.close()
+	var lagging []string
 	if want.WithoutPosition != nil {
-		want.Logs = p.findReplicasWithLastCanary(ctx, want)
+		want.Logs, lagging = p.awaitLastCanary(ctx, want)
 	}
 	answers := replicaAnswers{
 		ReplicaComparison: want,
@@ -54,7 +55,7 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 		mayBeCached:       p.replicas.mayBeCached,
 	}
 
-	canaries, _ := p.canaries.keys()
+	canaries := p.canaries.keys()
 	keys := sampleEvenly(p.writtenKeys(), maxKeysPerReplica)
 	keys = slices.Insert(keys, min(len(keys), minKeysPerReplica), sampleEvenly(canaries, maxCanaries)...)
 
@@ -89,6 +90,8 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 	report.StillConverging = report.DifferingKeys > 0 && !hasStalled
 	for _, r := range p.replicas.all {
 		r.counts.ComparedKeys, r.counts.Error = answers.summarize(r.node, keys)
+		r.counts.HasNoPosition = slices.Contains(want.WithoutPosition, r.node)
+		r.counts.LacksWrites = slices.Contains(lagging, r.node)
 		report.Replicas = append(report.Replicas, r.counts)
 	}
 	return report, p.rec.Flush()
@@ -100,25 +103,53 @@ func (p *pool) loadReadsStaleFollowers() bool {
 	return readsFollowers && p.spec.ReplicaReads.HasLeader && p.replicas.mayCache
 }
 
-// findReplicasWithLastCanary returns a [ReplicaComparison.Logs] for replicas without a position.
-func (p *pool) findReplicasWithLastCanary(ctx context.Context, want ReplicaComparison) map[string]string {
-	_, canaries := p.canaries.keys()
+// awaitLastCanary waits for the replicas without a position to catch up. It returns a [ReplicaComparison.Logs] of those
+// that have, and the replicas that still lack the last canaries although another one has them.
+func (p *pool) awaitLastCanary(ctx context.Context, want ReplicaComparison) (logs map[string]string, lagging []string) {
+	canaries := p.canaries.lastInserts(closingCanaries)
 	if len(canaries) == 0 {
-		return nil
+		return nil, nil
 	}
-	lagging, cancel := context.WithTimeout(ctx, replicaRoundTime)
+
+	replies := make([]history.Reply, len(p.replicas.all))
+	var waits sync.WaitGroup
+	for i, r := range p.replicas.all {
+		if slices.Contains(want.WithoutPosition, r.node) && slices.Contains(want.MustServe, r.node) {
+			waits.Go(func() { replies[i] = r.awaitEither(ctx, canaries[len(canaries)-1], canaries[0], want.Patience) })
+		}
+	}
+	waits.Wait()
+
+	logs = map[string]string{}
+	for i, r := range p.replicas.all {
+		if replies[i].Found != nil {
+			logs[r.node] = ""
+		} else if isAbsent(replies[i]) {
+			lagging = append(lagging, r.node)
+		}
+	}
+	if len(logs) == 0 {
+		return nil, nil
+	}
+	return logs, lagging
+}
+
+// awaitEither polls a replica until it returns a key. After patience, it reads another key once instead, because the
+// replica may have cached that the first was absent.
+func (c *untimedClient) awaitEither(ctx context.Context, key, otherKey string, patience time.Duration) history.Reply {
+	defer c.hangUp()
+	polling, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 
-	logs := map[string]string{}
-	for _, r := range p.replicas.all {
-		isCandidate := slices.Contains(want.WithoutPosition, r.node) && slices.Contains(want.MustServe, r.node)
-		hasLastCanary := func() bool { return r.get(ctx, canaries[len(canaries)-1]).Found != nil }
-		if isCandidate && retryUntilOK(lagging, hasLastCanary) {
-			logs[r.node] = ""
-		}
-		r.hangUp()
+	var reply history.Reply
+	hasKey := retryUntilOK(polling, func() bool {
+		reply = c.get(ctx, key)
+		return reply.Found != nil
+	})
+	if hasKey {
+		return reply
 	}
-	return logs
+	return c.get(ctx, otherKey)
 }
 
 // sampleEvenly returns up to limit keys, in an order in which any prefix is spread over all of them.
@@ -159,7 +190,7 @@ func (p *pool) readFromReplica(
 	began := time.Now()
 
 	for i, key := range keys {
-		isWantedCanary := isCanary(p.spec.Load, key) && (isCompared || inHistory) && time.Since(began) < canaryRoundTime
+		isWantedCanary := isCanary(key) && (isCompared || inHistory) && time.Since(began) < canaryRoundTime
 		isRequired := i < minKeysPerReplica || isWantedCanary
 		if !isRequired && (!isCompared || time.Since(began) > replicaRoundTime) {
 			return

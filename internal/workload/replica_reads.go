@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,8 +35,9 @@ type ReplicaReadSpec struct {
 // A replicaReader reads one replica, and counts its answers.
 type replicaReader struct {
 	*untimedClient
-	counts run.ReplicaReads
-	keys   chan string // receives a key only while the reader is idle
+	counts   run.ReplicaReads
+	isBusy   atomic.Bool // set while it waits for an answer
+	isSpared atomic.Bool // see [AuditNotice.Unread]
 }
 
 type nodeKey struct{ node, key string }
@@ -45,6 +47,7 @@ type replicaReaders struct {
 	all      []*replicaReader
 	interval time.Duration
 	dueAt    atomic.Int64 // when the next round may begin, on the run's clock
+	due      chan struct{}
 
 	// A follower that may be stale may also cache what it was asked for, and repeat that answer after the load. Such
 	// followers are never asked for the keys with odd numbers, so these can always be compared.
@@ -61,7 +64,6 @@ func (p *pool) openReplicaReaders(ctx context.Context) []string {
 		p.replicas.all = append(p.replicas.all, &replicaReader{
 			untimedClient: c,
 			counts:        run.ReplicaReads{Node: c.node},
-			keys:          make(chan string),
 		})
 	}
 
@@ -80,26 +82,26 @@ func (r *replicaReaders) named(node string) *replicaReader {
 	return nil
 }
 
-// noteWrite begins a round if one is due. It does not block.
+// handleNotice makes a round due, so that the followers are read even during a short fault.
+func (r *replicaReaders) handleNotice(n AuditNotice) {
+	r.dueAt.Store(0)
+	for _, reader := range r.all {
+		reader.isSpared.Store(slices.Contains(n.Unread, reader.node))
+	}
+}
+
+// noteWrite asks for a round if one is due. It does not block.
 func (r *replicaReaders) noteWrite(op *history.Op) {
 	dueAt := r.dueAt.Load()
-	if r.all == nil || op.Return < dueAt {
-		return
+	if op.Return >= dueAt && r.dueAt.CompareAndSwap(dueAt, op.Return+int64(r.interval)) {
+		wake(r.due)
 	}
-	isReserved := r.mayCache && keyNumber(op.Key)%2 == 1
-	if isReserved || !r.dueAt.CompareAndSwap(dueAt, op.Return+int64(r.interval)) {
-		return
-	}
+}
 
-	for _, reader := range r.all {
-		if reader.node == op.Node || !reader.isMember() {
-			continue
-		}
-		select {
-		case reader.keys <- op.Key:
-		default: // The replica has not answered the previous read yet.
-		}
-	}
+// mayAskFor reports whether the followers may be asked for a key during the load.
+func (r *replicaReaders) mayAskFor(key string) bool {
+	isReserved := r.mayCache && keyNumber(key)%2 == 1
+	return key != "" && !isReserved
 }
 
 // mayBeCached reports whether an untimed read during the load may have put the answer of read into the node's cache.
@@ -119,22 +121,58 @@ func (r *replicaReaders) close() {
 	}
 }
 
-// startReplicaReaders runs the readers until the load ends.
+// startReplicaReaders reads the followers whenever a round is due, until the load ends.
 func (l *load) startReplicaReaders() {
 	ctx := l.untimed.sending
-	for _, reader := range l.replicas.all {
-		l.untimed.Go(func() {
-			defer reader.hangUp()
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case key := <-reader.keys:
-					l.askFollower(ctx, reader, key)
+	l.untimed.Go(func() {
+		var reads sync.WaitGroup
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-l.replicas.due:
+				if t, ok := l.awaitTurnForRound(ctx); ok {
+					reads.Go(func() { l.askFollowers(ctx, t) })
 				}
 			}
-		})
+		}
+
+		reads.Wait()
+		for _, reader := range l.replicas.all {
+			reader.hangUp()
+		}
+	})
+}
+
+// awaitTurnForRound waits for a turn that follows the write of a suitable key.
+func (l *load) awaitTurnForRound(ctx context.Context) (turn, bool) {
+	for {
+		t, ok := l.pacer.awaitTurn(ctx, history.Get)
+		if !ok || l.replicas.mayAskFor(t.key) {
+			return t, ok
+		}
+
+		t.decline()
+		if isStalled := t.key == ""; isStalled {
+			return t, false
+		}
 	}
+}
+
+// askFollowers asks every other replica for the key that a node has just written.
+func (l *load) askFollowers(ctx context.Context, t turn) {
+	defer t.end()
+
+	var round sync.WaitGroup
+	for _, reader := range l.replicas.all {
+		isFollower := reader.node != t.node && reader.isMember()
+		if isFollower && !reader.isSpared.Load() && reader.isBusy.CompareAndSwap(false, true) {
+			round.Go(func() {
+				defer reader.isBusy.Store(false)
+				l.askFollower(ctx, reader, t.key)
+			})
+		}
+	}
+	round.Wait()
 }
 
 // askFollower reads a key that another node has written. A refusal or a redirect is a correct answer.

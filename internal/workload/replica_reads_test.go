@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -142,22 +141,30 @@ func TestEachReplicaIsReadDuringAndAfterTheLoad(t *testing.T) {
 	}
 }
 
-func TestNoticeBeginsARoundUnlessRequestsAreFaulted(t *testing.T) {
-	keys := make(chan string, 10)
+func TestNoticeMakesARoundDueUnlessRequestsAreFaulted(t *testing.T) {
 	l := &load{pool: &pool{audit: new(lossAudit)}}
-	l.replicas.all = []*replicaReader{{untimedClient: &untimedClient{node: "n2"}, keys: keys}}
+	l.pacer = l.newPacer()
+	l.replicas.due = make(chan struct{}, 10)
 	l.replicas.interval = time.Hour
-	write := func(key string) { l.noteSuccess(&history.Op{Kind: history.Put, Key: key}) }
 
-	l.noteSuccess(&history.Op{Kind: history.CAS, Key: "not swapped"})
-	write("first")
-	write("not due")
-	l.handleNotice(AuditNotice{RequestFault: true})
-	write("paused")
-	l.handleNotice(AuditNotice{})
-	write("healed")
-
-	if len(keys) != 2 || !slices.Equal([]string{<-keys, <-keys}, []string{"first", "healed"}) {
-		t.Error("want reads of only the keys first and healed")
+	for _, step := range []struct {
+		name   string
+		notice *AuditNotice
+		kind   history.Kind
+		rounds int
+	}{
+		{"not swapped", nil, history.CAS, 0},
+		{"first", nil, history.Put, 1},
+		{"not due", nil, history.Put, 1},
+		{"paused", &AuditNotice{RequestFault: true}, history.Put, 1},
+		{"healed", &AuditNotice{}, history.Put, 2},
+	} {
+		if step.notice != nil {
+			l.handleNotice(*step.notice)
+		}
+		l.noteOutcome(&history.Op{Kind: step.kind, Outcome: history.OK})
+		if len(l.replicas.due) != step.rounds {
+			t.Errorf("%s: %d rounds, want %d", step.name, len(l.replicas.due), step.rounds)
+		}
 	}
 }

@@ -271,8 +271,7 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		keys := c.Keys
 		began := time.Now()
 		if keys == nil {
-			canaries, _ := s.pool.canaries.keys()
-			keys = append(s.pool.writtenKeys(), canaries...)
+			keys = append(s.pool.writtenKeys(), s.pool.canaries.keys()...)
 		}
 		a.FinalReads = &FinalReadResult{Keys: len(keys)}
 		a.FinalReads.Missing, err = s.pool.finalReads(ctx, d, keys, c.TimeLimit, notify)
@@ -281,6 +280,10 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		a.Readable = s.pool.openReplicaReaders(ctx)
 	case "compare_replicas":
 		a.ReplicaReads, err = s.pool.compareReplicas(ctx, c.Comparison)
+	case "remove_canaries":
+		a.CanariesLeft, err = s.pool.removeCanaries(ctx, c.Comparison.MustServe, c.Comparison.Patience)
+	case "explain_canaries":
+		a.KeyDrops, err = s.pool.explainMissingCanaries(ctx)
 	default:
 		err = errors.New("unknown verb")
 	}

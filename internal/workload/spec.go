@@ -32,9 +32,14 @@ type Spec struct {
 	CheckOnline bool              `json:"watch"`   // run the online checker and stop at the first violation
 	// SkipSomeOps makes the load skip some operations to save CPU time, for runs that do not measure latency; see
 	// [load.shouldSkip].
-	SkipSomeOps bool           `json:"hurry,omitempty"`
-	Audit       AuditSpec      `json:"audit,omitzero"`
-	Access      *access.Access `json:"access,omitempty"`
+	SkipSomeOps bool `json:"hurry,omitempty"`
+	// Unpaced lets the untimed requests delay the load's, for runs that do not measure latency; see [pacer].
+	Unpaced bool `json:"unpaced,omitempty"`
+	// HasCheckCommands is set if the user's commands inspect the store after the load, so that no canary may remain.
+	HasCheckCommands bool `json:"has_check_commands,omitempty"`
+
+	Audit  AuditSpec      `json:"audit,omitzero"`
+	Access *access.Access `json:"access,omitempty"`
 
 	// Replicas is set if the endpoints are proxies, and the replicas behind them speak the same protocol. The reads
 	// that check durability then go directly to the replicas.

@@ -3,24 +3,23 @@ package workload
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 	"brownout/internal/workload/catalog"
 )
 
 // The load's routing decides what is timed, but not what is checked. A key-value load is accompanied by untimed
 // requests, which have their own clients and count in no metric. Acknowledged writes set them off, so there are none
-// while the load is idle or only reads:
+// while the load is idle or only reads. pacer.go keeps them out of the way of the timed requests.
 //
-//   - canary.go writes keys that are never overwritten, at the times that canary_schedule.go chooses.
+//   - canary.go writes keys that the load never overwrites, at the times that canary_schedule.go chooses.
 //   - replica_reads.go asks the followers for a key that was just written.
 //   - leader_reads.go asks a new leader for the canaries, and the old leader for its successor's write.
 //
 // After the load, replica_compare.go reads the canaries and the load's keys from every replica.
-
-// untimedShare is the share of the load's rate at which canaries are written, and at which the followers are read.
-const untimedShare = 0.01
 
 // untimedGracePeriod is how long the untimed requests in flight may still take when the load has ended.
 const untimedGracePeriod = time.Second
@@ -28,14 +27,34 @@ const untimedGracePeriod = time.Second
 // untimedRequests are the goroutines that send the untimed requests of one load.
 type untimedRequests struct {
 	sync.WaitGroup
-	sending  context.Context // no request begins after this has ended
+	sending  context.Context // no request waits for a turn after this has ended
 	awaiting context.Context // no reply is awaited after this has ended
+}
+
+// untimedState is the part of a [pool] that belongs to the untimed requests.
+type untimedState struct {
+	replicas     replicaReaders
+	leaders      leaderReaders
+	canaries     canarySet
+	canaryWriter canaryWriter
+	room         roomTracker
+	testKey      string // a key that the load does not overwrite, for reads whose answer does not matter
+
+	awaitsMissingCanaries bool // set for their last reads, which follow the check commands
+
+	runningLoad     atomic.Pointer[load] // nil unless a load with untimed requests runs
+	hasWritten      atomic.Bool          // the store has acknowledged a write of the load
+	isUntimedPaused atomic.Bool          // see [AuditNotice.RequestFault]
+	isStarved       atomic.Bool          // see [AuditNotice.Starved]
+	extraReads      atomic.Int64         // counts the untimed reads, including the audit's
 }
 
 func (p *pool) initUntimedRequests() {
 	p.testKey = catalog.FirstKey
-	p.canaries.schedule.due = make(chan struct{}, 1)
-	p.canaries.failedOver = make(chan struct{}, 1)
+	p.canaryWriter.schedule.due = make(chan struct{}, 1)
+	p.room.canaries = &p.canaries
+	p.room.held = newKeyBitmap(2 * p.spec.Load.Keys)
+	p.replicas.due = make(chan struct{}, 1)
 
 	p.leaders.current = map[int]*tenure{}
 	p.leaders.latest = map[nodeShard]*tenure{}
@@ -44,19 +63,32 @@ func (p *pool) initUntimedRequests() {
 	}
 }
 
+func (p *pool) hasCanaries() bool { return p.canaryWriter.kind != "" }
+
+func (p *pool) readsNodes() bool { return p.replicas.all != nil && !p.spec.Load.NoExtraReads }
+
 // startUntimedRequests starts the untimed requests. The caller must call stop once no operation is in flight.
 func (l *load) startUntimedRequests(ctx context.Context) (stop func()) {
+	if !l.hasCanaries() && !l.readsNodes() {
+		return func() {}
+	}
+
 	awaiting, stopAwaiting := context.WithCancel(ctx)
 	sending, stopSending := context.WithCancel(awaiting)
 	l.untimed.sending = sending
 	l.untimed.awaiting = awaiting
+	l.pacer = l.newPacer()
+	l.runningLoad.Store(l)
 
-	l.startReplicaReaders()
-	if l.canaries.kind != "" {
+	if l.readsNodes() {
+		l.startReplicaReaders()
+	}
+	if l.hasCanaries() {
 		l.untimed.Go(l.writeCanaries)
 	}
 
 	return func() {
+		l.runningLoad.Store(nil)
 		stopSending()
 		defer stopAwaiting()
 		defer time.AfterFunc(untimedGracePeriod, stopAwaiting).Stop()
@@ -64,31 +96,63 @@ func (l *load) startUntimedRequests(ctx context.Context) (stop func()) {
 	}
 }
 
-// noteSuccess sets off the untimed requests that follow an operation of the load. It does not block.
-func (l *load) noteSuccess(op *history.Op) {
+// noteOutcome sets off the untimed requests that follow an operation of the load. In a closed loop, it blocks while
+// one of them has the client's place.
+func (l *load) noteOutcome(op *history.Op) {
+	if l.pacer == nil {
+		return
+	}
+	if l.hasCanaries() && !op.Kind.IsRead() {
+		l.room.noteLoadWrite(op)
+	}
+	if op.Outcome != history.OK {
+		return
+	}
+
+	l.pacer.noteSuccess(op)
 	hasWritten := !op.Kind.IsRead() && (op.Kind != history.CAS || op.Swapped)
 	if !hasWritten || l.isUntimedPaused.Load() {
 		return
 	}
 
+	l.hasWritten.Store(true)
 	if l.spec.Load.Endpoints == "leader" {
 		l.noteLeaderWrite(op)
 	}
-	l.canaries.schedule.noteLoadWrite(op, l.inFlight.Load() == 0)
+	l.canaryWriter.schedule.noteLoadWrite(op)
 	l.replicas.noteWrite(op)
+	l.pacer.offerTurn(op, l.spec.Load.Closed)
 }
 
 // handleNotice passes the supervisor's notice to the audit and to the untimed requests.
 func (p *pool) handleNotice(n AuditNotice) {
 	p.audit.handleNotice(n)
 	p.isUntimedPaused.Store(n.RequestFault)
-	p.replicas.dueAt.Store(0) // so that the followers are read even during a short fault
-	p.canaries.handleNotice(n)
+	p.isStarved.Store(n.Starved)
+	p.replicas.handleNotice(n)
+	p.canaryWriter.schedule.handleNotice(n)
+	hasHitLeader := p.leaders.handleNotice(n)
 
-	// A leader that is cut off acknowledges no write, but keeps some in its log. A canary among those shows whether the
-	// node discards them later.
-	if hasHitLeader := p.leaders.handleNotice(n); hasHitLeader && !n.RequestFault {
-		wake(p.canaries.schedule.due)
+	switch l := p.runningLoad.Load(); {
+	case l == nil || n.RequestFault:
+	case n.Failover:
+		// The writer and the load's clients may all be waiting for the old leader, which can only be asked for a newer
+		// write.
+		p.canaryWriter.abandonWrite()
+		if l.inFlight.Load() > 0 {
+			l.writeCanaryIfStalled()
+		}
+	case hasHitLeader:
+		// A leader that is cut off acknowledges no write, but keeps some in its log. A canary among those shows whether
+		// the node discards them later.
+		time.AfterFunc(2*l.pacer.stallTime(), l.writeCanaryIfStalled)
+	}
+}
+
+// writeCanaryIfStalled makes a canary due without a write of the load, if the store has stopped acknowledging those.
+func (l *load) writeCanaryIfStalled() {
+	if l.hasWritten.Load() && l.pacer.suspendIfStalled() {
+		wake(l.canaryWriter.schedule.due)
 	}
 }
 
@@ -98,11 +162,18 @@ func untimedInterval(requestsPerRound int, rate float64, shortest, longest time.
 	return max(time.Duration(seconds*float64(time.Second)), shortest)
 }
 
-// checkOnline passes an operation of the history to the online checker, if there is one.
-func (l *load) checkOnline(op *history.Op) {
-	if l.watcher != nil {
-		l.watcher.check(op, l.clock.Now)
+// countExtraRequests returns the counts of the load that has just ended, or nil if it had no untimed requests.
+func (l *load) countExtraRequests() *run.ExtraRequests {
+	counts := run.ExtraRequests{
+		Writes:       l.canaryWriter.writes,
+		Reads:        int(l.extraReads.Load()),
+		StoreWasFull: l.room.isFull.Load(),
+		CrowdedOut:   l.room.crowdedOut(),
 	}
+	if counts.Writes+counts.Reads == 0 {
+		return nil
+	}
+	return &counts
 }
 
 // wake sends to a channel with room for one signal, unless a signal is already waiting there.

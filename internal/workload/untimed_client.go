@@ -158,7 +158,9 @@ func (p *pool) sendUntimed(ctx context.Context, c *untimedClient, op *history.Op
 
 func (p *pool) readUntimed(ctx context.Context, c *untimedClient, key string) *history.Op {
 	read := &history.Op{Key: key, Kind: history.Get, Phase: history.Background}
+	p.extraReads.Add(1)
 	p.sendUntimed(ctx, c, read, history.Request{Kind: history.Get, Key: key})
+	p.canaries.noteRead(read)
 	return read
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -27,18 +28,17 @@ func (p period) contains(at time.Duration) bool { return p.from <= at && at < p.
 type replicatedStore struct {
 	n2Drops     period // n2 applies no write
 	n2Leads     period
-	n1Pauses    bool // while n2 leads; it then answers from its old state on the connections that were open
-	n1Confirms  bool // it refuses those reads instead
-	n1HangsUp   bool // it closes those connections instead
-	forwards    bool // a follower answers from the leader's copy
-	n2Caches    bool // n2 repeats its first answer for each key
-	n2KeepsOld  bool // n2 applies only the first write of each key
-	refusesFrom int  // keys from this number on are refused; 0 for none
-	ignoresFrom int  // keys from this number on are acknowledged, but not stored
-
-	// syncTime is how long a write takes. Writes that arrive during a sync wait for it, and share the next one.
-	syncTime           time.Duration
-	syncStart, syncEnd time.Duration
+	n1Pauses    bool   // while n2 leads; it then answers from its old state on the connections that were open
+	n1Confirms  bool   // it refuses those reads instead
+	n1HangsUp   bool   // it closes those connections instead
+	forwards    bool   // a follower answers from the leader's copy
+	n2Caches    bool   // n2 repeats its first answer for each key
+	n2KeepsOld  bool   // n2 applies only the first write of each key of the load
+	n2KeepsKeys bool   // n2 applies no delete
+	n2Repairs   bool   // n2KeepsOld applies to the canaries instead
+	cutOff      period // no write is answered
+	refusesFrom int    // keys from this number on are refused; 0 for none
+	ignoresFrom int    // keys from this number on are acknowledged, but not stored
 
 	clock  clock.Clock
 	mu     sync.Mutex
@@ -92,28 +92,27 @@ func (c *replicatedStoreClient) Do(ctx context.Context, req history.Request) his
 	switch number := keyNumber(req.Key); {
 	case c.refusesFrom > 0 && number >= c.refusesFrom:
 		return refusal
+	case !req.Kind.IsRead() && c.cutOff.contains(c.clock.Now()):
+		sleepFor(ctx, time.Hour)
+		return history.Reply{Outcome: history.Unknown, Node: node, Err: ctx.Err()}
+	case req.Kind == history.Delete:
+		c.remove(req.Key)
+		return history.Reply{Outcome: history.OK, Node: node}
 	case req.Kind == history.Put && (c.ignoresFrom == 0 || number < c.ignoresFrom):
-		time.Sleep(c.joinNextSync())
 		c.write(req)
 		return history.Reply{Outcome: history.OK, Node: node}
 	}
 	return history.Reply{Outcome: history.OK, Node: node, Found: c.read(source, req.Key)}
 }
 
-// joinNextSync returns the time until a write that arrives now is synced.
-func (s *replicatedStore) joinNextSync() time.Duration {
+func (s *replicatedStore) remove(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	now := s.clock.Now()
-	if s.syncTime == 0 || now < 0 {
-		return 0
+	delete(s.copies, nodeKey{"n1", key})
+	if !s.n2Drops.contains(s.clock.Now()) && !s.n2KeepsKeys {
+		delete(s.copies, nodeKey{"n2", key})
 	}
-	if now > s.syncStart {
-		s.syncStart = max(now, s.syncEnd)
-		s.syncEnd = s.syncStart + s.syncTime
-	}
-	return s.syncEnd - now
 }
 
 func (s *replicatedStore) write(req history.Request) {
@@ -124,7 +123,7 @@ func (s *replicatedStore) write(req history.Request) {
 	if s.clock.Now() < s.n2Leads.from {
 		s.copies[nodeKey{"n1 before its pause", req.Key}] = &req.Value
 	}
-	keepsOld := s.n2KeepsOld && s.copies[nodeKey{"n2", req.Key}] != nil
+	keepsOld := s.n2KeepsOld && isCanary(req.Key) == s.n2Repairs && s.copies[nodeKey{"n2", req.Key}] != nil
 	if !s.n2Drops.contains(s.clock.Now()) && !keepsOld {
 		s.copies[nodeKey{"n2", req.Key}] = &req.Value
 	}
@@ -247,11 +246,18 @@ func TestComparisonTellsDamageFromLagAndCaches(t *testing.T) {
 		{"correct", func(*untimedTest) {}, true, false},
 		{"caches reads", func(test *untimedTest) { test.store.n2Caches = true }, true, false},
 		{"ignores overwrites", func(test *untimedTest) { test.store.n2KeepsOld = true }, true, true},
+		{"keeps deleted keys", func(test *untimedTest) { test.store.n2KeepsKeys = true }, true, true},
+		{"keeps old values until the load repairs them", func(test *untimedTest) {
+			test.store.n2KeepsOld = true
+			test.store.n2Repairs = true
+		}, true, true},
 		{"has a gap and no position", dropsWithoutPosition(2 * time.Second), true, true},
 		{"lags and has no position", dropsWithoutPosition(time.Hour), false, false},
 	} {
 		got := runUntimedTest(t, tt.change)
-		if (got.Replicas[1].ComparedKeys > 0) != tt.isCompared || (got.DifferingKeys > 0) != tt.differs {
+		n2 := got.Replicas[1]
+		isComparedOrNamed := (n2.ComparedKeys > 0) == tt.isCompared && n2.LacksWrites != tt.isCompared
+		if !isComparedOrNamed || (got.DifferingKeys > 0) != tt.differs {
 			t.Errorf("%s: %+v", tt.name, got.ReplicaReadsData)
 		}
 	}
@@ -287,32 +293,49 @@ func TestCanariesAreWrittenOnlyWhereTheyBelong(t *testing.T) {
 		want      int
 		wantError string
 	}{
-		{"default", func(*untimedTest) {}, 30, ""},
-		{"large values", func(test *untimedTest) { test.spec.Load.ValueSize = 4096 }, 30, ""},
+		{"default", func(*untimedTest) {}, 44, ""},
+		{"large values", func(test *untimedTest) { test.spec.Load.ValueSize = 4096 }, 44, ""},
 		{"turned off", func(test *untimedTest) { test.spec.Load.NoCanaries = true }, 0, ""},
 		{"only reads", func(test *untimedTest) { test.spec.Load.Mix[0].Kind = "get" }, 0, ""},
-		{"fault on requests", func(test *untimedTest) { test.notice.RequestFault = true }, 4, ""},
-		{"refused keys", func(test *untimedTest) { test.store.refusesFrom = 20 }, 0, "put k2009: refused"},
-		{"only the scenario's keys", func(test *untimedTest) { test.store.refusesFrom = 4 }, 0, "put k2009: refused"},
-		{"ignored keys", func(test *untimedTest) { test.store.ignoresFrom = 4 }, 0, "get k2009: the value is missing"},
+		{"fault on requests", func(test *untimedTest) { test.notice.RequestFault = true }, 8, ""},
+		{"refused keys", func(test *untimedTest) { test.store.refusesFrom = 20 }, 0, "refused"},
+		{"only the scenario's keys", func(test *untimedTest) { test.store.refusesFrom = 4 }, 0, "refused"},
+		{"ignored keys", func(test *untimedTest) { test.store.ignoresFrom = 4 }, 0, "the value is missing"},
 	} {
 		got := runUntimedTest(t, func(test *untimedTest) {
 			test.spec.ReplicaReads.InHistory = true
 			tt.change(test)
 		})
-		if got.canaries != tt.want || got.canaryError != tt.wantError || got.verdict != checker.OK {
+		gotError := strings.TrimPrefix(got.canaryError, "get "+canaryKey(testCanary)+": ")
+		if got.canaries != tt.want || gotError != tt.wantError || got.verdict != checker.OK {
 			t.Errorf("%s: %d canaries, error %q, history %s", tt.name, got.canaries, got.canaryError, got.verdict)
 		}
 	}
 }
 
-func TestCanaryIsSentAsSoonAsTheLeaderIsCutOff(t *testing.T) {
+func TestCanaryIsSentToALeaderThatIsCutOff(t *testing.T) {
 	for node, want := range map[string]bool{"n1": true, "n2": false} {
-		got := runUntimedTest(t, func(test *untimedTest) { test.notice.Hit = []string{node} })
+		cutOff := period{990 * time.Millisecond, 3 * time.Second}
+		got := runUntimedTest(t, func(test *untimedTest) {
+			test.notice.Hit = []string{node}
+			test.store.cutOff = cutOff
+		})
 
-		followsNotice := func(op history.Op) bool { return history.IsCanaryWrite(op.ID) && op.Call == int64(time.Second) }
-		if slices.ContainsFunc(got.ops, followsNotice) != want {
-			t.Errorf("a fault on %s: want a canary at once: %t", node, want)
+		isInOutage := func(op history.Op) bool {
+			return history.IsCanaryWrite(op.ID) && cutOff.contains(time.Duration(op.Call))
+		}
+		if slices.ContainsFunc(got.ops, isInOutage) != want {
+			t.Errorf("a fault on %s: want a canary without a write of the load: %t", node, want)
+		}
+	}
+}
+
+func TestFollowerIsNotReadWhileThatCouldVerifyAFault(t *testing.T) {
+	for node, want := range map[string]int{"n1": 8, "n2": 1} {
+		got := runUntimedTest(t, func(test *untimedTest) { test.notice.Unread = []string{node} })
+
+		if answered := got.Replicas[1].Answered; answered != want {
+			t.Errorf("%s is unread after 1 s: n2 answered %d reads, want %d", node, answered, want)
 		}
 	}
 }
@@ -347,6 +370,12 @@ func TestOldLeaderIsAskedForItsSuccessorsWrite(t *testing.T) {
 		{"hangs up", func(test *untimedTest) { test.store.n1HangsUp = true }, 0, 0, checker.OK},
 		{"up to date", func(test *untimedTest) { test.store.n1Pauses = false }, 4, 0, checker.OK},
 		{"has no fault", func(test *untimedTest) { test.notice.Impaired = nil }, 0, 0, checker.OK},
+		{"handed over on a slow link", func(test *untimedTest) { test.notice.Handover = true }, 0, 0, checker.OK},
+		{"replaced on request while cut off", func(test *untimedTest) {
+			test.notice.Handover = true
+			test.notice.Severed = []string{"n1"}
+		}, 4, 4, checker.Illegal},
+		{"without extra reads", func(test *untimedTest) { test.spec.Load.NoExtraReads = true }, 0, 0, checker.OK},
 		{"has exited", func(test *untimedTest) { test.notice.Exited = "n1" }, 0, 0, checker.OK},
 	} {
 		got := runUntimedTest(t, func(test *untimedTest) {

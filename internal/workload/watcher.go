@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,28 +22,52 @@ type Violation struct {
 type violationWatcher struct {
 	mu          sync.Mutex
 	online      catalog.OnlineChecker
-	onViolation func(Violation)
+	onViolation func(Violation) // nil until the load starts
 	reported    bool
 	checkedOps  atomic.Int64 // number of operations checked
-
-	preloaded bool // all keys were preloaded and deletes write tombstones, so no key can be absent
 }
 
+// newViolationWatcher returns nil if the load is not checked while it runs.
+func (p *pool) newViolationWatcher() *violationWatcher {
+	if !p.spec.CheckOnline || p.audit.AwaitConvergence || p.workload.NewOnlineChecker == nil {
+		return nil
+	}
+	return &violationWatcher{online: p.workload.NewOnlineChecker()}
+}
+
+// check passes an operation to the online checker, which has no rules but those of the judge. It leaves out the
+// canaries, because only a test after the load can tell their loss from their expiry.
 func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.reported || !op.Kind.KeyValue() {
 		return
 	}
-	text, bad := w.online.Add(op)
-	if !bad && w.preloaded && op.Outcome == history.OK && op.Result == nil && op.Kind == history.Get {
-		text = fmt.Sprintf("%s: operation %d found the preloaded key absent", op.Key, op.ID)
-		bad = true
-	}
+
 	w.checkedOps.Add(1)
-	if !bad {
+	if isCanary(op.Key) {
 		return
 	}
-	w.reported = true
-	w.onViolation(Violation{Text: text, Op: op.ID, ReturnedAt: time.Duration(op.Return), FoundAt: now()})
+	if text, bad := w.online.Add(op); bad && w.onViolation != nil {
+		w.reported = true
+		w.onViolation(Violation{Text: text, Op: op.ID, ReturnedAt: time.Duration(op.Return), FoundAt: now()})
+	}
+}
+
+// hasReported reports whether the online checker has found a violation. w may be nil.
+func (w *violationWatcher) hasReported() bool {
+	if w == nil {
+		return false
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.reported
+}
+
+// checkOnline passes an operation of the history to the online checker, if there is one.
+func (p *pool) checkOnline(op *history.Op) {
+	if p.watcher != nil {
+		p.watcher.check(op, p.clock.Now)
+	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/clock"
 	"brownout/internal/history"
-	"brownout/internal/workload/catalog"
 )
 
 // A failingChecker reports a violation for the nth operation and for every later one.
@@ -34,7 +33,7 @@ func TestConsistencyViolationIsReportedAtOnceAndStopsTheLoad(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.workload.NewOnlineChecker = func() catalog.OnlineChecker { return &failingChecker{n: 10} }
+		p.watcher.online = &failingChecker{n: 10}
 		var violations []Violation
 		var at time.Time
 		rep, err := p.run(t.Context(), sleepUntil, func(n LoadUpdate) {

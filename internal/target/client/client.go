@@ -179,6 +179,12 @@ func (c *Client) Pin(node string) {
 // ShardOf implements [workload.Sharder].
 func (c *Client) ShardOf(key string) int { return c.shardOf(key) }
 
+// CanRemove implements [workload.Remover].
+func (c *Client) CanRemove() bool {
+	remover, knows := c.caller.(workload.Remover)
+	return !knows || remover.CanRemove()
+}
+
 // Warm implements [workload.Warmer]: it finds the leaders and connects to the nodes that the
 // client will use. A node that cannot be reached is left for the operations to report.
 func (c *Client) Warm(ctx context.Context) error {

@@ -106,6 +106,9 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return err
 }
 
+// CanRemove implements [workload.Remover].
+func (c *caller) CanRemove() bool { return c.api.Supports(string(history.Delete)) }
+
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	if !c.api.Supports(string(req.Kind)) {

@@ -71,6 +71,9 @@ type session struct {
 // and a client whose session has expired gets a new one.
 const sessionTimeout = 10 * time.Minute
 
+// CanRemove implements [workload.Remover]. A delete keeps its znode.
+func (*caller) CanRemove() bool { return false }
+
 // Close implements [client.Caller].
 func (c *caller) Close() error {
 	if c.shared != nil {
