@@ -10,7 +10,6 @@ import (
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/selector"
 )
 
 // The load tool of a steered run is a test. It decides when to send requests, so a pause in them proves nothing.
@@ -91,7 +90,6 @@ func (j *judgement) steeringWarnings() []string {
 // heldTestsPackets reports whether a fault on the test's own links met its traffic. That may be only a handshake, which
 // is no request.
 func heldTestsPackets(f run.Fault) bool {
-	isBetweenNodes := func(l run.Link) bool { return !l.Touches(selector.Client) }
 	return f.Measured[run.LinksUsedKey] == true && !slices.ContainsFunc(f.Site().Links, isBetweenNodes)
 }
 

@@ -21,9 +21,8 @@ func trafficGraph(rec *record.Record) (_ traffic.Graph, ok bool) {
 }
 
 // assessLinkTraffic marks the network faults between replicas that formed no cluster as having no effect, whatever
-// their meters found, and likewise those on unused links.
-// It names the idle links of the others. The meters of faults on requests and on DNS require
-// the target's traffic themselves.
+// their meters found, and likewise those on unused links or on links that the load avoids. It names the idle links of
+// the others. The meters of faults on requests and on DNS require the target's traffic themselves.
 func assessLinkTraffic(rec *record.Record, faults []run.Fault) {
 	g, ok := trafficGraph(rec)
 	var splits []traffic.Split
@@ -44,6 +43,13 @@ func assessLinkTraffic(rec *record.Record, faults []run.Fault) {
 			f.Why = describeSplit(split)
 			continue
 		}
+		if missedOwnLoad(rec, *f) {
+			f.Bit = run.EffectAbsent
+			f.Measured = run.CauseNoAffectedCall.Mark(f.Measured)
+			f.Why = "it was in place, but no request of the load used " + describeLinks(links) + " meanwhile"
+			f.Remedy = "select a node that gets the load, or send the load to the fault's nodes with workload.endpoints"
+			continue
+		}
 		if metNoTraffic(rec, *f, splits) {
 			f.Bit = run.EffectAbsent
 			f.Measured = run.CauseNoAffectedCall.Mark(f.Measured)
@@ -56,6 +62,45 @@ func assessLinkTraffic(rec *record.Record, faults []run.Fault) {
 		f.IdleLinks = idleReplicaLinks(links, g)
 		f.Why = findings.JoinReasons(f.Why, f.DescribeIdleLinks())
 	}
+}
+
+// missedOwnLoad reports whether a verified fault was only on links between brownout's clients and nodes that got none
+// of the load. The meter cannot notice that, because untimed requests and leader lookups cross those links too.
+func missedOwnLoad(rec *record.Record, f run.Fault) bool {
+	site := f.Site()
+	if f.Bit != run.EffectVerified || len(site.Links) == 0 || slices.ContainsFunc(site.Links, isBetweenNodes) {
+		return false
+	}
+	if rec.Plan.Load.Tool != nil || mayRouteTo(rec, site) {
+		return false
+	}
+
+	// The history names only the last node that an operation tried, if any.
+	mayHaveCrossed := func(o *history.Op) bool { return o.Node == "" || o.Resent != nil || site.Touches(o.Node) }
+	for o := range rec.BackgroundOps.All() { // a watcher uses its connection between its operations too
+		if rec.IsBackgroundKind(string(o.Kind)) && mayHaveCrossed(o) {
+			return false
+		}
+	}
+
+	affected := run.Span{Start: f.Start, End: f.End}
+	if record.EffectsOf(f).Any(plan.ResetsConnections) {
+		affected.End = record.AllTime.End // only the next request notices that its connection is gone
+	}
+	hasOps := rec.FindOp(affected, func(*history.Op) bool { return true }) != nil // if not, another rule applies
+	return hasOps && rec.FindOp(affected, mayHaveCrossed) == nil
+}
+
+// mayRouteTo reports whether the load may send requests to a node of the site without the history showing it. A
+// follower redirects them, and the history then names the leader.
+func mayRouteTo(rec *record.Record, site run.Site) bool {
+	endpoints := rec.Plan.Load.Endpoints
+	if endpoints == selector.Leader {
+		return false
+	}
+
+	named := rec.Nodes.Where(func(n plan.Node) bool { return n.Name == endpoints || n.Group == endpoints })
+	return endpoints == "" || len(named) == 0 || slices.ContainsFunc(named.Names(), site.Touches)
 }
 
 // metNoTraffic reports whether a verified fault was only on unused links. Replicas of a working cluster may have
@@ -83,6 +128,8 @@ func carriesOwnLoad(rec *record.Record, l run.Link) bool {
 	}
 	return rec.FindOp(record.AllTime, func(o *history.Op) bool { return l.Touches(o.Node) }) != nil
 }
+
+func isBetweenNodes(l run.Link) bool { return !l.Touches(selector.Client) }
 
 func describeLinks(links []run.Link) string {
 	if len(links) == 1 {

@@ -17,6 +17,9 @@ import (
 	"brownout/internal/run"
 )
 
+// delayOfLoad is a fault on the links that the load uses. [testSetup.scenario] replaces LOADED with their nodes.
+const delayOfLoad = "for: 1s, net.delay: {from: client, to: LOADED, add: 5ms}"
+
 // A defect describes a broken store and its correct counterpart, which differ in one switch.
 type defect struct {
 	name           string // the switch that breaks the store
@@ -29,16 +32,19 @@ type defect struct {
 }
 
 var defects = []defect{
-	{name: "drops-writes", workload: "kv", fault: delayFault, commands: []string{"run", "hunt", "crashtest"}},
+	{name: "drops-writes", workload: "kv", fault: delayOfLoad, commands: []string{"run", "hunt", "crashtest"}},
 	{name: "forgets-all", workload: "kv", fault: killFault, commands: []string{"run", "crashtest"}},
 	{name: "no-fsync", workload: "kv", fault: powerLossFault, commands: []string{"run"}},
 	{name: "keeps-half", commonSwitches: "slow-acks", workload: "txn", fault: killFault, commands: []string{"run"}},
-	{name: "empty-follower", workload: "kv", fault: delayFault, onFollower: true, commands: []string{"run", "hunt"}},
+	{name: "empty-follower", workload: "kv", fault: delayOfLoad, onFollower: true, commands: []string{"run", "hunt"}},
 	{
 		name: "empty-after-restart", workload: "kv", fault: "process.kill: {on: n3, restart: 300ms}", onFollower: true,
 		commands: []string{"run"},
 	},
-	{name: "cas-ignores-expected", isKVServerBug: true, workload: "kv", fault: delayFault, commands: []string{"run", "hunt"}},
+	{
+		name: "cas-ignores-expected", isKVServerBug: true, workload: "kv", fault: delayOfLoad,
+		commands: []string{"run", "hunt"},
+	},
 }
 
 // A testSetup combines a defect with a command, a load and a topology, none of which may change the verdict.
@@ -177,6 +183,10 @@ func (s testSetup) scenario(broken bool) string {
 	if s.clients > 0 {
 		load += fmt.Sprint(", clients: ", s.clients)
 	}
+	loaded := "all"
+	if endpoints == "front" {
+		loaded = endpoints
+	}
 	return fmt.Sprintf(`version: 1
 name: variation
 target: %s
@@ -186,7 +196,7 @@ timeline:
   faults: [{at: 0s, %s}]
   recovery: 2s
 expect: [no acknowledged write is lost]
-`, target, s.workload, mix, endpoints, load, s.fault)
+`, target, s.workload, mix, endpoints, load, strings.ReplaceAll(s.fault, "LOADED", loaded))
 }
 
 // These are exit codes of brownout.
