@@ -80,6 +80,9 @@ func (j *judgement) withUnverifiedFault(cause findings.Finding) findings.Finding
 	if cause.Reason == run.SetupFailed || cause.Reason == run.ToolBroken || cause.Reason == run.LoginRefused {
 		return cause // Append nothing, because the message ends with a command's output or a remedy.
 	}
+	if cause == j.findUnconfirmedStop() {
+		return cause // the stop explains unfinished faults
+	}
 	if cause.Reason == run.FaultNotHealed {
 		return cause // the message already names the fault
 	}

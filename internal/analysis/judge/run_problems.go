@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -39,6 +40,9 @@ func (j *judgement) doubtTestbed() doubts {
 	if d.Reason == run.TestbedBroken || d.Reason == run.NodeEnded {
 		d.explains |= noRecovery
 	}
+	if d.Reason == run.EndedEarly {
+		d.Finding = cmp.Or(j.findUnconfirmedStop(), d.Finding)
+	}
 	return doubts{d}
 }
 
@@ -74,6 +78,25 @@ func (j *judgement) findRunProblem() findings.Finding {
 		}
 	}
 	return findings.Finding{}
+}
+
+// findUnconfirmedStop returns a finding if the live check stopped the run at a violation that the checks of the whole
+// history do not show. Both apply the same rules, so brownout is at fault, unless one of those checks could not decide.
+func (j *judgement) findUnconfirmedStop() findings.Finding {
+	if j.res.Stopped == nil || j.firstViolation().Why != "" {
+		return findings.Finding{}
+	}
+
+	for _, c := range j.checks {
+		if c.Verdict == run.Inconclusive && c.Reason != run.NothingObserved {
+			return findings.Finding{Reason: c.Reason, Why: c.Why}
+		}
+	}
+	return findings.Finding{
+		Reason: run.TestbedBroken,
+		Why: fmt.Sprintf("a bug of brownout, not of the store: its live check stopped the run with %q, but the "+
+			"history has no violation; report that, and use brownout run --on-violation continue", j.res.Stopped.Why),
+	}
 }
 
 // doubtLoad returns the doubts about the requests and their timings.
