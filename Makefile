@@ -82,7 +82,7 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 
 bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills, 55 crashtests (root, a quiet host, 2 h)
 	@BROWNOUT_BUGS=1 $(GO) test ./internal/dev/brokenstore -count=1 -v -timeout 5h
-	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestEveryCommandSupportsOrRejectsEachScenarioFeature|TestLivePlantedBugs|TestLivePublicRaftBugs|TestExternalSQLVerdict|TestLiveFaultRevertedByAnotherProcess|TestLiveKillingBrownout' -count=1 -v -timeout 5h
+	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestEveryCommandSupportsOrRejectsEachScenarioFeature|TestLivePlantedBugs|TestLivePublicRaftBugs|TestExternalSQLVerdict|TestLiveFaultRevertedByAnotherProcess|TestLiveKillingBrownout|TestLiveOrdinarySettings' -count=1 -v -timeout 5h
 
 raftbugs: build ## how many planted Raft bugs a default hunt finds; RAFTBUGS="-mode minute -set all" selects (root, 20 min)
 	@$(GO) run ./internal/dev/raftbugs -brownout $(BIN) $(RAFTBUGS)
