@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log"
 	"net"
 	"net/http"
@@ -37,7 +39,7 @@ func TestMain(m *testing.M) {
 	}
 	// End-to-end tests wait about half of the time. More than two for each CPU finish no sooner, and starve their nodes.
 	_ = flag.Set("test.parallel", strconv.Itoa(min(2*runtime.NumCPU(), 6)))
-	testscript.Main(m, map[string]func(){"brownout": main, "serve-http": serveHTTP})
+	testscript.Main(m, map[string]func(){"brownout": main, "serve-http": serveHTTP, "serve-keys": serveKeys})
 }
 
 // serveHTTP is the command `serve-http ADDRESS`, a minimal program for exec targets. It answers every request with 404.
@@ -48,6 +50,41 @@ func serveHTTP() {
 	}
 	fmt.Println("Serving HTTP on", listener.Addr())
 	log.Fatal(http.Serve(listener, http.NotFoundHandler()))
+}
+
+// serveKeys is the command `serve-keys ADDRESS DIRECTORY`, a key-value store over HTTP without group commit: it syncs
+// one write at a time. It does not read its log back after a restart.
+func serveKeys() {
+	journal, err := os.Create(filepath.Join(os.Args[2], "log"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	var values sync.Map
+	var oneWrite sync.Mutex
+
+	http.HandleFunc("GET /{key}", func(w http.ResponseWriter, r *http.Request) {
+		if value, ok := values.Load(r.PathValue("key")); ok {
+			_, _ = w.Write(value.([]byte))
+		} else {
+			http.NotFound(w, r)
+		}
+	})
+	http.HandleFunc("PUT /{key}", func(w http.ResponseWriter, r *http.Request) {
+		value, err := io.ReadAll(r.Body)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+
+		oneWrite.Lock()
+		defer oneWrite.Unlock()
+		_, err = fmt.Fprintf(journal, "%s %s\n", r.PathValue("key"), value)
+		if err = errors.Join(err, journal.Sync()); err != nil {
+			log.Fatal(err)
+		}
+		values.Store(r.PathValue("key"), value)
+	})
+	log.Fatal(http.ListenAndServe(os.Args[1], nil))
 }
 
 // A script runs brownout with "call brownout", which saves the start of a process. A command that needs the script's
