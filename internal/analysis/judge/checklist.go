@@ -91,6 +91,10 @@ func describeUnreadReplica(reads *run.ReplicaReadsData) string {
 		if r.Error != "" {
 			return fmt.Sprintf("%s served reads before the load, but not after it: %s", r.Node, r.Error)
 		}
+		if r.LacksWrites {
+			return r.Node + " lacks acknowledged writes after the recovery timeout, so its data was not compared; " +
+				"read its log, or set target.position if it lags on purpose"
+		}
 	}
 	return ""
 }

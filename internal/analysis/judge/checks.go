@@ -34,7 +34,7 @@ func runChecks(ctx context.Context, rec *record.Record, opt Options) (checks []r
 		}
 	}
 	for _, f := range findings {
-		f = withUntimedRequestNote(rec, f)
+		f = withUntimedRequestNote(rec, doubtEvictedKeys(rec, f))
 		if f.Name == checker.Durable {
 			rec.DurabilityFinding = f
 		}
@@ -69,9 +69,10 @@ func addChecks(ctx context.Context, rec *record.Record, res *run.Result, checks 
 		}
 		return
 	}
-	c := kv.Consistency()
+	c, durability := keyValueResults(rec, kv)
 	res.Consistency = checkers.ConvertConsistency(c)
-	addDurability(rec, res, kv.Durability(), checks)
+	res.Consistency.MayBeEvicted = c.Verdict != kv.Consistency().Verdict
+	addDurability(rec, res, durability, checks)
 	if c.Verdict == checker.Illegal {
 		res.Consistency.Levels = checkers.ConvertConsistencyLevels(kv.Levels(ctx, newReadModeLabeler(rec)))
 	}

@@ -24,6 +24,7 @@ var excuses = []excuse{
 	(*judgement).findTooFewClients,
 	(*judgement).findUnsentOps,
 	(*judgement).findClientQueue,
+	(*judgement).findAuditPauses,
 	(*judgement).findPauseOfTest,
 	(*judgement).findToolDowntime,
 	(*judgement).findEdgeErrors,

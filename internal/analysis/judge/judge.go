@@ -92,7 +92,8 @@ func readRecord(rec *record.Record) error {
 	}
 	rec.CleanupResidue = run.UnrevertedChanges(rec.Fsys)
 	readStoreAndNodeFailures(rec, rec.Fsys)
-	if err := rec.CheckHistoryComplete(rec.MeasuredOps.Len()); err != nil {
+	crowdedOut := record.ValueOrZero(rec.ExtraRequests()).CrowdedOut
+	if err := rec.CheckHistoryComplete(rec.MeasuredOps.Len() + len(crowdedOut)); err != nil {
 		return fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}
 	return nil
@@ -115,6 +116,7 @@ func buildResult(
 		Downstream: downstreamMetrics(rec),
 	}
 	res.Load = assessLoad(rec, res.Phases)
+	res.Load.Extra = rec.ExtraRequests()
 	res.Host = assessHost(rec, res.Phases)
 	res.Faults = faultResults(rec, res.Phases)
 	rec.LoadEntries = verifyLoadEntries(rec, res.Phases)

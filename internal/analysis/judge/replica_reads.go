@@ -3,6 +3,7 @@ package judge
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/nodemetrics"
@@ -31,18 +32,23 @@ func addReplicaReads(rec *record.Record, res *run.Result) {
 // compareReadData returns whether the replicas that had caught up returned the same data.
 func compareReadData(rec *record.Record, reads *run.ReplicaReadsData) run.Replicas {
 	out := run.Replicas{Verdict: findings.Unknown, States: []run.Replica{}}
+	anyCompared := slices.ContainsFunc(reads.Replicas, func(r run.ReplicaReads) bool { return r.ComparedKeys > 0 })
 	mostKeys := 0
 	for _, r := range reads.Replicas {
 		mostKeys = max(mostKeys, r.ComparedKeys)
+		hasCaughtUp := nodemetrics.CatchUpOf(rec, r.Node).Outcome == run.ReplicaCaughtUp
 		if r.ComparedKeys > 0 {
 			out.ComparedKeys = min(cmp.Or(out.ComparedKeys, r.ComparedKeys), r.ComparedKeys)
-		} else if nodemetrics.CatchUpOf(rec, r.Node).Outcome == run.ReplicaCaughtUp {
+		} else if r.LacksWrites {
+			out.LackWrites = append(out.LackWrites, r.Node)
+		} else if hasCaughtUp || (r.HasNoPosition && anyCompared) {
 			out.NotCompared = append(out.NotCompared, r.Node)
 		}
 	}
 
 	out.Why = describeUnreadReplica(reads)
-	if reads.DifferingKeys > 0 && !reads.StillConverging && !reads.MayBeCached {
+	areOnlyDropped := rec.Testbed.KeyDrops != nil && reads.DifferingCanaries == reads.DifferingKeys
+	if reads.DifferingKeys > 0 && !areOnlyDropped && !reads.StillConverging && !reads.MayBeCached {
 		out.Verdict = findings.Diverged
 		out.Why = fmt.Sprintf("replicas differ on %d of %s, %s after they had caught up: %s",
 			reads.DifferingKeys, quantity.Plural(mostKeys, "key"), quantity.Time(reads.Waited), reads.Example)

@@ -15,7 +15,7 @@ import (
 // brownout sends untimed requests beside a key-value load. If only those show a violation, the user's own clients may
 // never meet it, so the result says which request it was and which setting makes it count.
 
-const onlyCanariesNote = "only brownout's canary keys show this, which are never overwritten (workload.canaries)"
+const onlyCanariesNote = "only brownout's canary keys show this, which the load never overwrites (workload.canaries)"
 
 // withUntimedRequestNote adds a note to a violation that rests on untimed requests alone.
 func withUntimedRequestNote(rec *record.Record, f checker.Finding) checker.Finding {

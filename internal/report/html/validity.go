@@ -48,6 +48,7 @@ func reliabilityItems(r run.Result) (out []ListItem) {
 		if l.Dropped > 0 {
 			text += fmt.Sprintf("; %d were never sent", l.Dropped)
 		}
+		text = joinClauses(text, l.Extra.Describe())
 		what := map[string]string{
 			"ok": "the load was sent on time", "waited": "the load was not sent as requested",
 			"starved": "the testbed was overloaded",

@@ -113,6 +113,12 @@ func NextStepAdvice(r run.Result) string {
 			return "report this defect of brownout with the key's history, " + run.DisagreementFile(1) + " in " +
 				run.ViolationsDir + "/; brownout check RUN --checker porcupine gives one engine's verdict"
 		}
+		if r.Reason == run.TestbedBroken && r.Stopped != nil {
+			return "report this defect of brownout with the run's directory; --on-violation continue avoids it"
+		}
+		if r.Reason == run.Undecided && r.Consistency.MayBeEvicted {
+			return "run it again with --set workload.canaries=false, or give the store room for more keys"
+		}
 		if r.EndedInTracedCrash() {
 			return fmt.Sprintf("read %s. Then run it again with the shortest delay, and with process.pause instead: "+
 				"a crash without the tracer is the store's, and one at any delay points to brownout", failedNodeLog(r))

@@ -18,7 +18,7 @@ const replicasCheckName = "replicas"
 func DescribeReplicas(r run.Result) (verdict, why string) {
 	data, positions := r.Replicas, r.Replication
 	switch {
-	case positions == nil, data.Verdict == "diverged":
+	case positions == nil, data.Verdict == "diverged", data.LackWrites != nil:
 		return data.Verdict, data.Why
 	case positions.Verdict == run.NotChecked && data.Verdict == "ok" && data.ComparedKeys == 0:
 		return data.Verdict, "all held the same data at the end"

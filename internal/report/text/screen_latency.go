@@ -230,6 +230,9 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", quantity.Plural(t.Restarts, "restart"),
 			t.Failures), rows)
 	}
+	if extra := s.result.Load.Extra.Describe(); extra != "" {
+		s.printLine("  ", extra, unlimitedRows)
+	}
 	if s.density >= densityClippedNotes {
 		return
 	}

@@ -22,7 +22,7 @@ import (
 
 // describeStop describes when a run was stopped early because of a violation.
 func describeStop(st *run.Stopped) string {
-	return fmt.Sprintf("stopped %s, %s after operation %d revealed the violation",
+	return fmt.Sprintf("stopped %s, %s after the live check found a violation at operation %d",
 		formatWithAtPrefix(st.Returned+st.StoppedIn), FormatDuration(st.StoppedIn), st.Op)
 }
 
@@ -414,7 +414,7 @@ func describeLoad(l run.Load) string {
 	if l.Retries+l.RetriesDenied > 0 {
 		words += fmt.Sprintf("; %d retries, %d denied by the retry budget", l.Retries, l.RetriesDenied)
 	}
-	return words
+	return joinNonEmpty("; ", words, l.Extra.Describe())
 }
 
 // describeCapacity returns the measured capacity, as a lower bound if the throughput had not flattened.

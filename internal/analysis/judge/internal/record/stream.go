@@ -34,6 +34,8 @@ type HistorySummary struct {
 	ClientCrashes     ClientCrashes
 	UnfamiliarReplies unfamiliarReplies
 	FirstFinalReadAt  int64 // when the first final read succeeded; 0 if none did
+
+	AuditReads []run.Span // of a closed loop, whose clients send no timed request meanwhile
 }
 
 // ReadHistory parses the history file in a single pass.
@@ -57,6 +59,13 @@ func (rec *Record) AddOp(o *history.Op) {
 		}
 	}
 	rec.Checker.Add(o)
+	if rec.wasCrowdedOut(o) {
+		return
+	}
+
+	if isAuditRead := o.Phase == history.Audit && o.ID < history.NewLeaderIDBase; isAuditRead && rec.Plan.Load.Closed {
+		h.AuditReads = append(h.AuditReads, run.Span{Start: o.Call, End: o.Return})
+	}
 	if o.Phase == "" {
 		h.Unsorted = h.Unsorted || o.Call < h.lastCall
 		h.lastCall = o.Call
@@ -68,6 +77,20 @@ func (rec *Record) AddOp(o *history.Op) {
 	} else if o.Phase == history.Background && !o.IsOldLeaderRead() { // Its long wait is no outage of the store.
 		rec.BackgroundOps.Add(o)
 	}
+}
+
+// ExtraRequests returns the counts of the untimed requests, or nil.
+func (rec *Record) ExtraRequests() *run.ExtraRequests {
+	if rec.Testbed.Load == nil {
+		return nil
+	}
+	return rec.Testbed.Load.Extra
+}
+
+// wasCrowdedOut reports whether a full store refused a write of the load because of the canaries.
+func (rec *Record) wasCrowdedOut(o *history.Op) bool {
+	extra := rec.ExtraRequests()
+	return o.Outcome != history.OK && extra != nil && slices.Contains(extra.CrowdedOut, o.ID)
 }
 
 // IsBackgroundKind reports whether operations of a kind run in the background instead of being scheduled by the load.
