@@ -22,8 +22,13 @@ type leaderState struct {
 	term   uint64
 
 	lastLeader     string // like leader, but kept while there is none
+	lastTerm       uint64 // likewise
 	hasSteppedDown bool   // since it last led, lastLeader has answered that it does not
 	leaderLife     int    // the [Status.ProbedLife] in which lastLeader last claimed to lead; 0 if unknown
+
+	elections *run.LeaderTracker // has observed all states so far; nil before the first
+	// hasTermGoneBack is set for the first leader after the nodes have lost their terms, as with their disks.
+	hasTermGoneBack bool
 
 	contestedSince   time.Time // time since which several nodes have claimed to be the only leader; zero if they do not
 	conflictReported bool      // set once an event has reported the current conflict between leaders
@@ -31,13 +36,19 @@ type leaderState struct {
 
 // next returns the state that follows s after the statuses in g were observed at the given time.
 func (s leaderState) next(g ReplicaGroup, at time.Time) leaderState {
-	now := leaderState{ReplicaGroup: g}
+	now := leaderState{ReplicaGroup: g, elections: cmp.Or(s.elections, new(run.LeaderTracker))}
 	now.leader, now.term = leaderOf(g.Statuses)
+	now.hasTermGoneBack = now.isClaimed() && s.isForgottenIn(g.Statuses)
+	if !g.allowsManyLeaders() && now.observe() {
+		now.leader = ""
+		now.term = 0
+	}
 	if g.allowsManyLeaders() && slices.Contains(g.Leaders(), s.leader) {
 		now.leader = s.leader
 	}
 
 	now.lastLeader = cmp.Or(now.leader, s.lastLeader)
+	now.lastTerm = cmp.Or(now.term, s.lastTerm)
 	deniesLeading := func(s Status) bool {
 		return s.Node == now.lastLeader && !s.RoleAssumed && deniesLeadership(g.Statuses, s.Node, 0)
 	}
@@ -59,8 +70,41 @@ func (s leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	return now
 }
 
-// isReelectionAfter reports whether a leader without a term has stepped down or restarted, and now leads again.
+// leaders is like [ReplicaGroup.Leaders], but ignores an outdated view.
+func (s leaderState) leaders() []string {
+	if s.leader == "" {
+		return nil
+	}
+	return s.Leaders()
+}
+
+// isClaimed reports whether the leader itself claims to lead.
+func (s leaderState) isClaimed() bool {
+	return slices.ContainsFunc(s.Statuses, func(st Status) bool { return st.Node == s.leader && claimsLeadership(st) })
+}
+
+// isForgottenIn reports whether the last leader now reports a term below the one in which it led.
+func (s leaderState) isForgottenIn(statuses []Status) bool {
+	return slices.ContainsFunc(statuses, func(st Status) bool {
+		return st.Node == s.lastLeader && st.Err == nil && 0 < st.Term && st.Term < s.lastTerm
+	})
+}
+
+// observe records the leader, unless only nodes that lag have named it.
+func (s leaderState) observe() (isOutdated bool) {
+	event := run.LeaderEvent{Node: s.leader, Term: s.term, IsOwnClaim: s.isClaimed(), IsReelection: s.hasTermGoneBack}
+	isOutdated = s.elections.IsOutdated(event)
+	s.elections.Observe(event)
+	return isOutdated
+}
+
+// isReelectionAfter reports whether an election took place that no higher term shows: the terms have gone back, or a
+// leader without a term has stepped down or restarted, and now leads again.
 func (s leaderState) isReelectionAfter(prev leaderState) bool {
+	if s.hasTermGoneBack {
+		return true
+	}
+
 	hasRestarted := prev.leaderLife != 0 && s.leaderLife != prev.leaderLife
 	return s.term == 0 && (prev.hasSteppedDown || hasRestarted) && s.leader == prev.lastLeader
 }
@@ -87,10 +131,10 @@ func (c *Cluster) recordLeaders(st []Status) {
 			events = append(events, run.Event{Type: run.Note, Text: "leader     " + g.Views() + g.In()})
 		}
 		isSameTerm := now.leader == "" || (now.term == was.term && !now.isReelectionAfter(was))
-		if slices.Equal(now.Leaders(), was.Leaders()) && isSameTerm {
+		if slices.Equal(now.leaders(), was.leaders()) && isSameTerm {
 			continue
 		}
-		d := run.LeaderData{Term: now.term, Reelected: now.isReelectionAfter(was)}
+		d := run.LeaderData{Term: now.term, Reelected: now.isReelectionAfter(was), Claimed: now.isClaimed()}
 		if len(groups) > 1 {
 			d.Shard = &i
 		}
@@ -138,7 +182,7 @@ func (c *Cluster) Leaders() []string {
 
 // LeadersOf returns all leaders of a shard of a replica set, as last seen.
 func (c *Cluster) LeadersOf(set string, shard int) []string {
-	return c.leaderStateOf(set, shard).Leaders()
+	return c.leaderStateOf(set, shard).leaders()
 }
 
 // ContestedSince returns the time since which [Cluster.Watch] has seen several nodes claim to be a shard's only leader,

@@ -1,5 +1,11 @@
 package run
 
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
 // A LeaderEvent is the content of a [LeaderChanged] event.
 type LeaderEvent struct {
 	At           int64
@@ -8,12 +14,14 @@ type LeaderEvent struct {
 	Term         uint64
 	AllLeaders   []string // all leaders, if the replica set has several
 	IsReelection bool     // see [LeaderData.Reelected]
+	IsOwnClaim   bool     // see [LeaderData.Claimed]
 }
 
 // NewLeaderEvent returns the content of a [LeaderChanged] event whose data is valid.
 func NewLeaderEvent(e Event) LeaderEvent {
 	data, _ := Unpack[LeaderData](e)
 	event := LeaderEvent{At: e.T, Node: e.Node, Term: data.Term, AllLeaders: e.Nodes, IsReelection: data.Reelected}
+	event.IsOwnClaim = data.Claimed
 	if data.Shard != nil {
 		event.Shard = *data.Shard
 	}
@@ -21,10 +29,35 @@ func NewLeaderEvent(e Event) LeaderEvent {
 }
 
 // A LeaderTracker decides which events are elections. A leader stays until it steps down or another node leads, so one
-// that only missed some probes is not a new leader when it answers again. The zero value is ready to use.
+// that only missed some probes is not a new leader when it answers again. Meanwhile, a node that lags may report an
+// earlier leader, and a new leader may still report the term before its own. The zero value is ready to use.
 type LeaderTracker struct {
 	latest map[int]LeaderEvent // by shard
 	hasLed map[string]bool
+	// replaced has the leaders before the latest one, each with its term.
+	replaced map[reign]bool
+	// hasOldTerm is set for a shard whose latest leader has not yet reported a term above that of its predecessor.
+	hasOldTerm map[int]bool
+}
+
+type reign struct {
+	shard int
+	node  string
+	term  uint64
+}
+
+func (e LeaderEvent) reign() reign { return reign{e.Shard, e.Node, e.Term} }
+
+// IsOutdated reports whether an event only repeats an earlier state of the cluster. A term goes back only if a node
+// itself newly claims to lead in it, as after the loss of its disk.
+func (t *LeaderTracker) IsOutdated(event LeaderEvent) bool {
+	latest := t.latest[event.Shard]
+	if event.Node == "" || event.Term == 0 || event.AllLeaders != nil || event.IsReelection {
+		return false
+	}
+
+	isNewClaim := event.IsOwnClaim && event.Node != latest.Node
+	return t.replaced[event.reign()] || (event.Term < latest.Term && !isNewClaim)
 }
 
 // Observe returns how many nodes have begun to lead with the next event. isFirst is true for a shard's first leader.
@@ -32,6 +65,8 @@ func (t *LeaderTracker) Observe(event LeaderEvent) (newLeaders int, isFirst bool
 	if t.latest == nil {
 		t.latest = map[int]LeaderEvent{}
 		t.hasLed = map[string]bool{}
+		t.replaced = map[reign]bool{}
+		t.hasOldTerm = map[int]bool{}
 	}
 
 	// If there are several leaders at once, only the first time that a node leads counts.
@@ -41,16 +76,57 @@ func (t *LeaderTracker) Observe(event LeaderEvent) (newLeaders int, isFirst bool
 		}
 		t.hasLed[node] = true
 	}
-	if event.Node == "" || event.AllLeaders != nil {
+	if event.Node == "" || event.AllLeaders != nil || t.IsOutdated(event) {
 		return newLeaders, false
 	}
 
 	previous, hasPrevious := t.latest[event.Shard]
 	t.latest[event.Shard] = event
-	if event.Node == previous.Node && event.Term == previous.Term && !event.IsReelection {
+	if event.reign() == previous.reign() && !event.IsReelection {
+		return 0, false
+	}
+
+	t.replaced[previous.reign()] = true
+	delete(t.replaced, event.reign())
+	if event.Term < previous.Term { // The later terms may be used again.
+		maps.DeleteFunc(t.replaced, func(r reign, _ bool) bool { return r.shard == event.Shard && r.term > event.Term })
+	}
+
+	hadOldTerm := t.hasOldTerm[event.Shard]
+	t.hasOldTerm[event.Shard] = event.Term > 0 && event.Term <= previous.Term
+	if hasLearnedItsTerm := hadOldTerm && event.Node == previous.Node && !event.IsReelection; hasLearnedItsTerm {
 		return 0, false
 	}
 	return 1, !hasPrevious
+}
+
+// Elections returns the events with which a node began to lead, apart from each shard's first leader. An event occurs
+// once for each such node.
+func Elections(events []LeaderEvent) (elections []LeaderEvent) {
+	var tracker LeaderTracker
+	for _, event := range events {
+		if newLeaders, isFirst := tracker.Observe(event); !isFirst {
+			elections = append(elections, slices.Repeat([]LeaderEvent{event}, newLeaders)...)
+		}
+	}
+	return elections
+}
+
+// LeaderEvents returns the content of the [LeaderChanged] events, without the outdated ones of older runs.
+func LeaderEvents(events []Event) (leaders []LeaderEvent) {
+	for _, e := range events {
+		if e.Type == LeaderChanged {
+			leaders = append(leaders, NewLeaderEvent(e))
+		}
+	}
+	slices.SortStableFunc(leaders, func(a, b LeaderEvent) int { return cmp.Compare(a.At, b.At) })
+
+	var tracker LeaderTracker
+	return slices.DeleteFunc(leaders, func(event LeaderEvent) bool {
+		isOutdated := tracker.IsOutdated(event)
+		tracker.Observe(event)
+		return isOutdated
+	})
 }
 
 // IsFailover observes the next event of any type, and reports whether a change of leaders may have lost writes with it.

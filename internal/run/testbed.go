@@ -68,7 +68,10 @@ type LeaderData struct {
 	Set   string `json:"set,omitempty"` // the replica set, if there are several: "east" or "shard 1 of east"
 
 	// Reelected is set if the store reports no term, and its leader has stepped down or restarted, and won again.
+	// It is also set if the nodes have lost their terms.
 	Reelected bool `json:"reelected,omitempty"`
+	// Claimed is set if the leader itself said so, and not only a follower.
+	Claimed bool `json:"claimed,omitempty"`
 }
 
 // ExitData is the data of a [NodeExited] event.

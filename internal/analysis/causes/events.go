@@ -1,7 +1,6 @@
 package causes
 
 import (
-	"cmp"
 	"io/fs"
 
 	"brownout/internal/run"
@@ -24,11 +23,11 @@ type runEvents struct {
 func readEvents(fsys fs.FS) *runEvents {
 	all, _ := run.ReadEvents(fsys) // The error is ignored, because package diagnose reports a damaged events file.
 	out := &runEvents{clock: nodelog.NewClock(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
-	type leader struct {
-		node string
-		term uint64
+	for _, election := range run.Elections(run.LeaderEvents(all)) {
+		instant := run.Span{Start: election.At, End: election.At}
+		out.leaderChanges = append(out.leaderChanges, storeActivity{Span: instant, node: election.Node})
 	}
-	leaders := map[int]leader{} // the current leader of each shard
+
 	for _, e := range all {
 		switch e.Type {
 		case run.LoadStarted:
@@ -45,19 +44,6 @@ func readEvents(fsys fs.FS) *runEvents {
 			out.proxyReports = append(out.proxyReports, proxyReport{run.Span{Start: e.T - second, End: e.T}, d, e.Node})
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
-		case run.LeaderChanged:
-			d, err := run.Unpack[run.LeaderData](e)
-			if err != nil || e.Node == "" {
-				continue
-			}
-			shard := *cmp.Or(d.Shard, new(0))
-			now := leader{e.Node, d.Term}
-			// If the leader and the term are unchanged, the leader only missed a poll, and there was no election.
-			if before, known := leaders[shard]; known && before != now {
-				out.leaderChanges = append(out.leaderChanges,
-					storeActivity{Span: run.Span{Start: e.T, End: e.T}, node: e.Node})
-			}
-			leaders[shard] = now
 		case run.NodeStalled:
 			d, err := run.Unpack[run.StallData](e)
 			if err == nil && d.Kind == run.NodeDown {

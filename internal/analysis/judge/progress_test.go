@@ -247,7 +247,7 @@ func TestAnElectionWithinTheStoresOwnTimeoutIsNoHang(t *testing.T) {
 		rec := newPassingJudgement(t).rec
 		rec.Plan.Phases = []plan.Phase{{Name: "recovery", End: 10 * time.Second}}
 		rec.Manifest.Target.FailoverTime = tt.failoverTime
-		rec.Events = []run.Event{{T: tt.elected, Type: run.LeaderChanged, Node: "n2"}}
+		rec.Testbed.Leaders = []run.LeaderEvent{{Node: "n1"}, {At: tt.elected, Node: "n2"}}
 
 		gap := progress.WriteGapTracker{Longest: run.Progress{Start: s, End: tt.end, Tried: 100}, AnyAck: true}
 		judgetest.AssertEqual(t, tt.name,

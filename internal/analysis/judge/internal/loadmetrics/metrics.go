@@ -232,14 +232,9 @@ func TimedSpan(rec *record.Record, o *history.Op, service, firstReply bool) run.
 
 // LeaderChanges returns each shard's elections since the start of the load, apart from its first.
 func LeaderChanges(rec *record.Record) (out []leaderChange) {
-	var leaders run.LeaderTracker
-	for _, event := range rec.Testbed.Leaders {
-		newLeaders, isFirst := leaders.Observe(event)
-		if isFirst || event.At < 0 {
-			continue
-		}
-		for range newLeaders {
-			out = append(out, leaderChange{event.At, strconv.Itoa(event.Shard)})
+	for _, election := range run.Elections(rec.Testbed.Leaders) {
+		if election.At >= 0 {
+			out = append(out, leaderChange{election.At, strconv.Itoa(election.Shard)})
 		}
 	}
 	return out

@@ -157,9 +157,8 @@ func wasTimelyElection(rec *record.Record, gap run.Progress) bool {
 	// before the observer does.
 	const observerDelay = int64(time.Second)
 	aroundEnd := run.Span{Start: gap.End - int64(HangThreshold), End: gap.End + observerDelay}
-	return writesResumed && isTimely && slices.ContainsFunc(rec.Events, func(e run.Event) bool {
-		return e.Type == run.LeaderChanged && e.Node != "" && aroundEnd.Contains(e.T)
-	})
+	isAroundEnd := func(election run.LeaderEvent) bool { return aroundEnd.Contains(election.At) }
+	return writesResumed && isTimely && slices.ContainsFunc(run.Elections(rec.Testbed.Leaders), isAroundEnd)
 }
 
 // A WriteGapTracker tracks the longest time without an acknowledged write on one shard in a period.

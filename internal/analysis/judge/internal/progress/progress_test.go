@@ -8,19 +8,12 @@ import (
 )
 
 func TestOnlyANewLeaderEndsAnElection(t *testing.T) {
-	for _, tt := range []struct {
-		event run.Event
-		want  bool
-	}{
-		{run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n2"}, true},
-		{run.Event{T: 7 * s, Type: run.LeaderChanged}, false},
-		{run.Event{T: 7 * s, Type: run.NodeReady, Node: "n2"}, false},
-	} {
+	for leader, want := range map[string]bool{"n2": true, "": false, "n1": false} {
 		rec := judgetest.NewSmallRecord(t)
 		rec.Manifest.Target.FailoverTime = 20 * s
-		rec.Events = []run.Event{tt.event}
-		if got := wasTimelyElection(rec, run.Progress{Start: s, End: 7 * s}); got != tt.want {
-			t.Errorf("%+v: got %v", tt.event, got)
+		rec.Testbed.Leaders = []run.LeaderEvent{{Node: "n1"}, {At: 6 * s}, {At: 7 * s, Node: leader}}
+		if got := wasTimelyElection(rec, run.Progress{Start: s, End: 7 * s}); got != want {
+			t.Errorf("%q after n1: got %v", leader, got)
 		}
 	}
 }

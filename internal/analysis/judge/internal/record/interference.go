@@ -34,10 +34,8 @@ func (rec *Record) HostMeasurements() interference.Recorded {
 		phase := interference.Phase{Name: h.Phase, Span: rec.plannedSpan(h.Phase), HostData: h.HostData}
 		r.Phases = append(r.Phases, phase)
 	}
-	for _, leader := range rec.Testbed.Leaders {
-		if leader.Node != "" {
-			r.Elections = append(r.Elections, leader.At)
-		}
+	for _, election := range run.Elections(rec.Testbed.Leaders) {
+		r.Elections = append(r.Elections, election.At)
 	}
 	return r
 }

@@ -119,7 +119,6 @@ func ParseTestbedEvents(events []run.Event) (t TestbedEvents, err error) {
 		case run.LeaderChanged:
 			var d *run.LeaderData
 			if d, err = unpackEventData[run.LeaderData](e); err == nil {
-				t.Leaders = append(t.Leaders, run.NewLeaderEvent(e))
 				t.NumShards = max(t.NumShards, ValueOrZero(d.Shard)+1)
 			}
 		case run.TestbedFailed:
@@ -148,7 +147,7 @@ func ParseTestbedEvents(events []run.Event) (t TestbedEvents, err error) {
 			return t, err
 		}
 	}
-	slices.SortStableFunc(t.Leaders, func(a, b run.LeaderEvent) int { return cmp.Compare(a.At, b.At) })
+	t.Leaders = run.LeaderEvents(events)
 	return t, nil
 }
 
