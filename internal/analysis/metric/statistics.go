@@ -49,7 +49,7 @@ var Statistics = []Statistic{
 	{TimeToRecover, "the time from the end of a fault until the clients see about the same performance as in the " +
 		"baseline", "time_to_recover(f1)", "< 1s"},
 	{
-		TimeToCatchUp, "the time from the end of a fault until the replicas have caught up with the leader's log",
+		TimeToCatchUp, "the time from a heal or a restart until the replicas have caught up with the leader's log",
 		"time_to_catch_up(f1)", "< 1s",
 	},
 	{"pNN(SERIES)", "a percentile of a node metric that is a gauge or histogram, on the node where the result " +

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
@@ -16,11 +17,38 @@ import (
 // A catchUp is one replica's way back to its leader after one heal.
 type catchUp struct {
 	healedAt, nextFaultAt int64
+	readyAt               int64 // a replica that restarts has not caught up before this
 
 	// last is the sample since which the replica has been level, or else its latest sample.
 	last       lagSample
 	hasSample  bool // last is set
 	isFinished bool
+}
+
+// newCatchUp returns the catch-up of a node after the faults that ended at a time.
+func newCatchUp(rec *record.Record, node string, end int64, faults []metric.Fault) catchUp {
+	c := catchUp{readyAt: end, nextFaultAt: nextFaultAfter(rec, end)}
+	for _, f := range faults {
+		if f.End <= end && (f.End == end || f.Site().Touches(node)) {
+			c.healedAt = max(c.healedAt, couldCatchUpFrom(rec, node, f.Fault))
+		}
+	}
+	return c
+}
+
+// couldCatchUpFrom returns when a fault let a node begin to catch up. A restart ends only when the node is ready, and
+// many stores are ready only once they have caught up. So the start of the new process counts.
+func couldCatchUpFrom(rec *record.Record, node string, f run.Fault) int64 {
+	if !slices.Contains(f.Site().Nodes, node) || !record.EffectsOf(f).Any(plan.EndsProcess) {
+		return f.End
+	}
+
+	for _, e := range slices.Backward(rec.Events) {
+		if e.Type == run.NodeStarted && e.Node == node && f.Start <= e.T && e.T <= f.End {
+			return e.T
+		}
+	}
+	return f.End
 }
 
 // A catchUpTracker measures how long one replica takes to catch up after each heal.
@@ -38,13 +66,13 @@ func (t *catchUpTracker) add(sample lagSample) {
 	for i := range t.catchUps {
 		c := &t.catchUps[i]
 		c.isFinished = c.isFinished || (c.last.isLevel && sample.at >= c.nextFaultAt)
-		if c.isFinished || sample.at < c.healedAt {
+		if c.isFinished || sample.at < c.readyAt {
 			continue
 		}
 		if !c.last.isLevel || !sample.isLevel {
 			c.last = sample
 		}
-		c.hasSample = sample.isLevel || sample.at > c.healedAt
+		c.hasSample = sample.isLevel || sample.at > c.readyAt
 		c.isFinished = sample.isLevel && hasAdvanced
 	}
 }
@@ -56,10 +84,9 @@ func MeasureCatchUp(rec *record.Record, s metric.Series, faults []metric.Fault) 
 	trackers := map[string]*catchUpTracker{}
 	err := readLag(rec, func(series run.Series) func(lagSample) {
 		tracker := &catchUpTracker{}
-		for _, heal := range healTimesOf(series.Node, faults) {
-			if selectsNode(rec, selected, series, heal) {
-				tracker.catchUps = append(tracker.catchUps,
-					catchUp{healedAt: heal, nextFaultAt: nextFaultAfter(rec, heal)})
+		for _, end := range healTimesOf(series.Node, faults) {
+			if selectsNode(rec, selected, series, end) {
+				tracker.catchUps = append(tracker.catchUps, newCatchUp(rec, series.Node, end, faults))
 			}
 		}
 		trackers[series.Node] = tracker
@@ -132,7 +159,9 @@ func timeOfCatchUp(rec *record.Record, node string, c catchUp) metric.SeriesValu
 	if !c.last.isLevel {
 		return metric.SeriesValue{Of: node, Value: took, Low: took, High: math.Inf(1)}
 	}
-	return metric.SeriesValue{Of: node, Value: took, Low: max(took-float64(c.last.unobserved), 0), High: took}
+
+	untilReady := float64(undisturbedTime(rec, c.healedAt, c.readyAt))
+	return metric.SeriesValue{Of: node, Value: took, Low: max(took-float64(c.last.unobserved), untilReady), High: took}
 }
 
 // slowerCatchUp returns the longer of two times, with the bounds of their maximum. a may have no value.

@@ -269,3 +269,23 @@ func TestCatchUpCoversOtherReplicasUnlessTheyHadTheirOwnTrouble(t *testing.T) {
 		judgetest.AssertEqual(t, tt.name, MeasureCatchUp(rec, metric.Series{}, faults), tt.want)
 	}
 }
+
+// The node is ready at 6 s, and its first position at 7 s follows 5 s without one.
+func TestCatchUpAfterARestartCountsFromTheStartOfTheProcess(t *testing.T) {
+	level := judgetest.PositionSample("n1", 7*s, 10, 10)
+	level.Values[run.ReplicationUnobserved] = float64(5 * s)
+	rec := &record.Record{
+		Nodes:  replicasNamed("n1"),
+		Fsys:   judgetest.TelemetryOf(t, level),
+		Events: []run.Event{{T: -s, Type: run.NodeStarted, Node: "n1"}, {T: 2 * s, Type: run.NodeStarted, Node: "n1"}},
+	}
+	kill := run.Fault{Kind: "process.kill", Nodes: []string{"n1"}, Start: s, End: 6 * s}
+
+	got := MeasureCatchUp(rec, metric.Series{}, []metric.Fault{{Fault: kill}})
+	judgetest.AssertEqual(t, "time", got, metric.SeriesValue{Of: "n1", Value: 5e9, Low: 4e9, High: 5e9})
+
+	replica := run.ReplicaLag{MaxLag: new(9.0), Behind: &run.Span{Start: 3 * s, End: 7 * s}}
+	replica.Node = "n1"
+	judgetest.AssertEqual(t, "line", describeCaughtUp(rec, []run.ReplicaLag{replica}, []run.Fault{kill}),
+		"n1 fell 9 entries behind, caught up 5s after its restart")
+}

@@ -39,7 +39,7 @@ func TestReplicationLineNamesTheReplicasThatLaggedLess(t *testing.T) {
 	lagged := func(node string, lag float64) run.ReplicaLag {
 		return run.ReplicaLag{ReplicaCatchUp: run.ReplicaCatchUp{Node: node, Unit: "bytes"}, MaxLag: &lag, Behind: &run.Span{End: s}}
 	}
-	got := describeCaughtUp([]run.ReplicaLag{lagged("n1", 9), lagged("n2", 2048), {}}, nil)
+	got := describeCaughtUp(nil, []run.ReplicaLag{lagged("n1", 9), lagged("n2", 2048), {}}, nil)
 	judgetest.AssertEqual(t, "line", got, "n2 fell 2KiB behind, caught up at 1s (n1 lagged less)")
 }
 

@@ -77,7 +77,7 @@ func AssessReplication(rec *record.Record, faults []run.Fault) *run.Replication 
 	}
 
 	out := &run.Replication{Replicas: replicaLags(rec)}
-	out.Verdict, out.Why = describeReplicas(out.Replicas, faults)
+	out.Verdict, out.Why = describeReplicas(rec, out.Replicas, faults)
 	return out
 }
 
@@ -108,7 +108,7 @@ func replicaLags(rec *record.Record) (replicas []run.ReplicaLag) {
 }
 
 // describeReplicas returns the verdict on all replicas, and a line about those that did worst.
-func describeReplicas(replicas []run.ReplicaLag, faults []run.Fault) (verdict, why string) {
+func describeReplicas(rec *record.Record, replicas []run.ReplicaLag, faults []run.Fault) (verdict, why string) {
 	byOutcome := map[run.ReplicaOutcome][]run.ReplicaLag{}
 	for _, replica := range replicas {
 		byOutcome[replica.Outcome] = append(byOutcome[replica.Outcome], replica)
@@ -123,13 +123,13 @@ func describeReplicas(replicas []run.ReplicaLag, faults []run.Fault) (verdict, w
 	case len(undecided) > 0:
 		return findings.Unknown, describeOutcome(undecided)
 	case unchecked != nil && caughtUp != nil:
-		return run.NotChecked, describeOutcome(unchecked) + "; " + describeCaughtUp(caughtUp, faults)
+		return run.NotChecked, describeOutcome(unchecked) + "; " + describeCaughtUp(rec, caughtUp, faults)
 	case unchecked != nil:
 		return run.NotChecked, describeOutcome(unchecked)
 	case caughtUp == nil:
 		return run.NotChecked, "no two nodes follow the same log"
 	}
-	return findings.OK, describeCaughtUp(caughtUp, faults) + precisionSuffix(caughtUp)
+	return findings.OK, describeCaughtUp(rec, caughtUp, faults) + precisionSuffix(caughtUp)
 }
 
 // precisionSuffix warns that a lag may have been missed, if positions were read only rarely.
@@ -158,7 +158,7 @@ func describeOutcome(replicas []run.ReplicaLag) string {
 }
 
 // describeCaughtUp says which of the replicas fell furthest behind, how far, and when it caught up.
-func describeCaughtUp(replicas []run.ReplicaLag, faults []run.Fault) string {
+func describeCaughtUp(rec *record.Record, replicas []run.ReplicaLag, faults []run.Fault) string {
 	slices.SortStableFunc(replicas, func(a, b run.ReplicaLag) int {
 		return cmp.Compare(record.ValueOrZero(b.MaxLag), record.ValueOrZero(a.MaxLag))
 	})
@@ -172,10 +172,10 @@ func describeCaughtUp(replicas []run.ReplicaLag, faults []run.Fault) string {
 
 	worst := behind[0]
 	when := "at " + quantity.TimeOffset(worst.Behind.End)
-	if heal := lastHealIn(*worst.Behind, faults); worst.Behind.End == worst.ReachedAt {
+	if worst.Behind.End == worst.ReachedAt {
 		when = "only after the load, " + when
-	} else if heal > 0 {
-		when = quantity.Time(worst.Behind.End-heal) + " after the heal"
+	} else if from, what := lastChanceToCatchUp(rec, worst, faults); from > 0 {
+		when = quantity.Time(worst.Behind.End-from) + " after " + what
 	}
 	text := fmt.Sprintf("%s fell %s behind, caught up %s", worst.Node, formatLag(worst), when)
 	if len(behind) > 1 {
@@ -184,14 +184,21 @@ func describeCaughtUp(replicas []run.ReplicaLag, faults []run.Fault) string {
 	return text
 }
 
-// lastHealIn returns when the last fault was healed within a period, or 0.
-func lastHealIn(period run.Span, faults []run.Fault) (heal int64) {
+// lastChanceToCatchUp returns the last heal or restart in the period in which a replica was behind, or 0.
+func lastChanceToCatchUp(rec *record.Record, replica run.ReplicaLag, faults []run.Fault) (at int64, what string) {
 	for _, f := range faults {
-		if period.Contains(f.End) {
-			heal = max(heal, f.End)
+		from := couldCatchUpFrom(rec, replica.Node, f)
+		if from <= at || from >= replica.Behind.End || f.End < replica.Behind.Start {
+			continue
+		}
+
+		at = from
+		what = "the heal"
+		if from != f.End {
+			what = "its restart"
 		}
 	}
-	return heal
+	return at, what
 }
 
 func formatLag(replica run.ReplicaLag) string {
