@@ -56,6 +56,11 @@ func (Entries) ParseArgs(kind string, args []string, p *plan.Plan) (f plan.Fault
 		removeKeys(fields, "trace", "unit", "column", "decimal")
 		fields.Keys = append(fields.Keys, spec.ScalarEntry("trace", f.Params.String("trace")))
 	}
+	if interval := f.Params.Duration("interval"); interval > 0 && f.Params.Has("trace") {
+		fields := node.Entry(kind).Value
+		removeKeys(fields, "interval")
+		fields.Keys = append(fields.Keys, spec.ScalarEntry("interval", interval.String()))
+	}
 	return f, node.FormatInline(), nil
 }
 

@@ -44,6 +44,7 @@ func (f *Fault) readDelayTrace(p plan.Param) error {
 	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
 		return &spec.HintedError{Msg: e.Error(), Hint: e.Hint}
 	}
+	t = f.replayByTime(t)
 	if len(t.Delays) > plan.MaxTraceEntries {
 		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
 			name, t.Lines[plan.MaxTraceEntries], len(t.Delays), plan.MaxTraceEntries)
@@ -66,6 +67,20 @@ func (f *Fault) readDelayTrace(p plan.Param) error {
 	}
 	f.setTrace(p, list, t.Source)
 	return nil
+}
+
+// replayByTime returns a recording whose delays each last for its interval, if it has one and the fault can do that.
+func (f *Fault) replayByTime(t delaytrace.Trace) delaytrace.Trace {
+	kind, _ := plan.LookupKind(f.Kind)
+	interval, canReplay := kind.Param("interval")
+	if t.Interval == 0 || !canReplay {
+		return t
+	}
+
+	if !f.Params.Has(interval.Key()) {
+		f.Params[interval.Key()] = int64(t.Interval)
+	}
+	return t.ByTime(plan.MaxTraceEntries + 1)
 }
 
 // traceOptions returns the fault's parameters that control how a trace is read.

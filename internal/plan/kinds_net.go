@@ -48,6 +48,11 @@ var netKinds = []Kind{
 				Doc: "a list of recorded delays to use instead of `add`. Each packet gets the next delay, and " +
 					"the list repeats when it ends. Write `@FILE` to read the list from a file",
 			},
+			{
+				Name: "interval", OnlyWith: []string{"trace"}, Type: Duration, Min: "1ms", Max: "24h",
+				Doc: "replays `trace` by time: each delay applies to all packets for this long, and they stay in " +
+					"order. For the output of ping, the default is its own interval",
+			},
 		},
 	},
 	{

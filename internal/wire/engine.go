@@ -70,6 +70,7 @@ type linkStage struct {
 	impairment Impairment
 	rng        *rand.Rand
 	trace      []time.Duration
+	traceStart time.Duration
 	lanes      [trafficClasses]lane
 	tally      runningTally
 	Counters
@@ -129,6 +130,7 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 	}
 	if imp.Trace != p.impairment.Trace {
 		p.trace, _ = imp.parseTrace() // Validate has already checked the trace
+		p.traceStart = now
 	}
 	oldRate := p.impairment.RateBitsPerSec
 	p.impairment = imp
@@ -326,7 +328,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 		tally.Held++
 	}
 	dequeueTime := due
-	due += p.nextDelay(own)
+	due += p.nextDelay(own, arrival)
 	if p.trueWithProbability(imp.Reorder) {
 		p.Reordered++
 		tally.Reordered++
@@ -396,9 +398,12 @@ func (s *linkStage) dropsNextPacket(l *lane) bool {
 }
 
 // nextDelay returns the delay of the next packet, including its jitter and its delay from the trace.
-func (s *linkStage) nextDelay(l *lane) time.Duration {
+func (s *linkStage) nextDelay(l *lane, arrival time.Duration) time.Duration {
 	imp := &s.impairment
 	recorded := time.Duration(0)
+	if imp.TraceInterval > 0 {
+		l.traceIndex = int(max(arrival-s.traceStart, 0) / imp.TraceInterval)
+	}
 	if len(s.trace) > 0 {
 		recorded = s.trace[l.traceIndex%len(s.trace)]
 		l.traceIndex++

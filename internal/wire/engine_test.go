@@ -163,6 +163,18 @@ func TestDeterministicLossDropsExactlyEveryNthOrFirstNPackets(t *testing.T) {
 	}
 }
 
+func TestRecordedDelaysWithAnIntervalAreAppliedByTime(t *testing.T) {
+	imp := Impairment{Trace: EncodeTrace([]time.Duration{5 * ms, 20 * ms}), TraceInterval: 300 * ms}
+
+	var held []time.Duration
+	for _, f := range sendFrames(newTestEngine(imp), 7, 60, 100*ms) {
+		held = append(held, (f.Due-f.Arrival)/ms)
+	}
+	if want := []time.Duration{5, 5, 5, 20, 20, 20, 5}; !slices.Equal(held, want) {
+		t.Errorf("held for %d ms, want %d", held, want)
+	}
+}
+
 func TestRecordedDelaysAreAppliedToPacketsInOrder(t *testing.T) {
 	trace := []time.Duration{5 * ms, 20 * ms, 0, 1 * ms}
 	imp := Impairment{Trace: EncodeTrace(trace), Delay: 2 * ms}

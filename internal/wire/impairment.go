@@ -26,6 +26,8 @@ type Impairment struct {
 
 	// Trace is a comma-separated list of delays in ns, one per packet, replayed in a loop and added to Delay.
 	Trace string `json:"trace,omitzero"`
+	// TraceInterval, if set, is the time for which each delay of Trace applies to all packets.
+	TraceInterval time.Duration `json:"trace_interval_ns,omitzero"`
 
 	Loss      float64 `json:"loss,omitzero"`       // probability of losing a packet, 0..1
 	LossEvery int64   `json:"loss_every,omitzero"` // if N > 0, every Nth packet is dropped, counted from when it is set
@@ -240,7 +242,7 @@ func (i Impairment) Validate() error {
 //   - Losses, duplications, reorderings and corruptions are independent: 1-(1-a)(1-b).
 //   - A reordered packet skips only the delay of its own fault, or the longest of several such delays.
 //   - The Gilbert-Elliott model with the highest mean is kept, and the other models add their mean as plain loss.
-//   - Traces add packet by packet, and other delays add to them.
+//   - Traces add entry by entry, at the longest interval, and other delays add to them.
 //   - The smallest LossEvery and the largest LossFirst are kept.
 //   - The lowest rate is kept, with its queue size.
 //   - Packets stay in order only if every jitter and trace keeps them in order.
@@ -270,6 +272,7 @@ func Compose(faults ...Impairment) Impairment {
 			all.Corr = f.Corr
 		}
 		all.Trace = addTraces(all, f)
+		all.TraceInterval = max(all.TraceInterval, f.TraceInterval)
 		if f.LossEvery > 0 && (all.LossEvery == 0 || f.LossEvery < all.LossEvery) {
 			all.LossEvery = f.LossEvery
 		}

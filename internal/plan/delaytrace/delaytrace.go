@@ -28,6 +28,10 @@ type Trace struct {
 	Delays []time.Duration
 	Lines  []int  // line number of each delay, from 1
 	Source string // the part of the file that was read, such as "column 2"; "" if there was no choice
+
+	// These are set for the output of ping: the time between two requests, and the number of each delay's request.
+	Interval time.Duration
+	requests []int
 }
 
 // An Error reports a line that cannot be parsed.
@@ -114,36 +118,4 @@ func decodeUTF16(data []byte, order binary.ByteOrder) string {
 		units[i] = order.Uint16(data[2*i:])
 	}
 	return string(utf16.Decode(units))
-}
-
-// pingReplyPattern matches a reply in the output of ping on Linux, BSD, macOS and Windows. It accepts any word in place
-// of "time", which Windows translates.
-var pingReplyPattern = regexp.MustCompile(
-	`(?:[ _]seq=[0-9]+(?: (?:ttl|hlim)=[0-9]+)?|(?i:bytes?|octets)=[0-9]+|^Reply from \S+)` +
-		` \pL+([=<])([0-9]+(?:[.,][0-9]+)?) ?ms\b`)
-
-// readPing returns the round-trip times in the output of ping. It ignores lost and duplicate replies.
-func readPing(lines []line) (Trace, *Error) {
-	t := Trace{Source: "round trips of ping"}
-	for _, l := range lines {
-		m := pingReplyPattern.FindStringSubmatch(l.text)
-		if m == nil || strings.Contains(l.text, "DUP!") {
-			continue
-		}
-		if m[1] == "<" {
-			return t, &Error{
-				Line: l.number, Msg: fmt.Sprintf("ping reports only that this round trip is below %sms", m[2]),
-				Hint: "record with a ping that prints fractions of a millisecond, or remove such lines",
-			}
-		}
-		d, err := parseInUnit(strings.Replace(m[2], ",", ".", 1), time.Millisecond)
-		if err != nil {
-			return t, &Error{Line: l.number, Msg: err.Error()}
-		}
-		t.add(d, l.number)
-	}
-	if t.Delays == nil {
-		return t, &Error{Line: lines[0].number, Msg: "ping got only duplicate replies"}
-	}
-	return t, nil
 }

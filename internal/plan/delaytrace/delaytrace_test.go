@@ -139,6 +139,9 @@ func FuzzRead(f *testing.F) {
 		if len(got.Delays) == 0 || len(got.Lines) != len(got.Delays) || slices.Min(got.Delays) < 0 {
 			t.Fatalf("%q: %+v, %v", text, got, err)
 		}
+		if got.Interval != 0 && len(got.ByTime(10).Delays) == 0 {
+			t.Fatalf("%q cannot be replayed by time", text)
+		}
 		if slices.Max(got.Delays) > time.Hour { // longer delays lose precision as floats
 			return
 		}
