@@ -516,6 +516,18 @@ func (s *Switch) WireStats(ctx context.Context, reset bool) (st wire.Stats, ok b
 	return st, true, err
 }
 
+// WireOverruns returns how many frames the link emulator was too slow to read. Unlike [Switch.WireStats], it does not
+// interrupt the emulator.
+func (s *Switch) WireOverruns() (uint64, error) {
+	s.mu.Lock()
+	isStarted := s.wire != nil
+	s.mu.Unlock()
+	if !isStarted {
+		return 0, nil
+	}
+	return s.conn.TxDropped(s.tapIndex)
+}
+
 // Counters returns the cumulative frame counters from port src to port dst.
 func (s *Switch) Counters(src, dst int) (bpf.Counters, error) {
 	if src < 0 || src >= MaxPorts || dst < 0 || dst >= MaxPorts {

@@ -231,6 +231,8 @@ type WireData struct {
 	Links any   `json:"links,omitempty"` // counters by link, with keys such as "n1>n2"
 	// Stalls lists the periods in which the link emulator did not deliver packets that were due.
 	Stalls []Span `json:"still,omitempty"`
+	// Drops lists the periods in which the packets of Lost were dropped. It is nil if that is not known.
+	Drops []Span `json:"drops,omitempty"`
 	// MinStallNS is the minimum length of a recorded stall. It is 0 in older runs, which recorded no stalls.
 	MinStallNS int64 `json:"still_least_ns,omitempty"`
 	// Saturations lists the periods in which the link emulator's own speed limited the traffic.

@@ -227,7 +227,8 @@ type session struct {
 	trials   *trialRunner
 	steering *steering // nil unless the load tool steers the run
 
-	leaders run.LeaderTracker
+	overruns overrunLog
+	leaders  run.LeaderTracker
 	// eventHook receives each event during the load; see [session.forwardEvents].
 	eventHook atomic.Pointer[func(e run.Event, isFailover bool)]
 
@@ -587,6 +588,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	g.Go(func() error { return testbed.WrapStepError("watch roles", s.cluster.Watch(groupCtx)) })
 	g.Go(func() error { return s.watchAccess(groupCtx) })
 	g.Go(func() error { return s.watchStalls(groupCtx) })
+	g.Go(func() error { s.watchOverruns(groupCtx); return nil })
 	g.Go(func() error { return testbed.WrapStepError("phases", trackPhases(groupCtx)) })
 	g.Go(func() error { return s.awaitViolation(groupCtx) })
 	g.Go(func() error { s.handleHealRequests(groupCtx); return nil })

@@ -179,6 +179,7 @@ func (s *session) reportLinkEmulatorStats(ctx context.Context) {
 		LatenessP50: int64(st.Lateness.P50), LatenessP99: int64(st.Lateness.P99), LatenessMax: int64(st.Lateness.Max),
 		Frames: st.Lateness.N, Overruns: st.Overruns, Lost: lost, Scheduling: string(st.Sched), CPU: int64(st.CPU),
 		Links:      links,
+		Drops:      s.timesOfDrops(st),
 		MinStallNS: int64(wire.MinStallDuration),
 	}
 	for _, w := range st.Still {

@@ -57,6 +57,8 @@ type Engine struct {
 	pool           bufferPool
 
 	minDelay time.Duration // cached result of [Engine.MinDelay]
+
+	overflows uint64 // the sum of [Counters.Overflowed]
 }
 
 // A linkStage is one step of a directed link, with its own impairment and counters. Every frame passes stage 0, and
@@ -347,6 +349,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 	}
 	if e.queuedBytes+int64(cap(b)) > e.maxQueuedBytes {
 		p.Overflowed++
+		e.overflows++
 		e.pool.put(b)
 		return
 	}

@@ -217,6 +217,7 @@ func (l *forwardingLoop) handleRequest(q request) (r reply) {
 		s.Lateness = summarizeHistogram(l.lateness)
 		s.Transit = summarizeHistogram(l.transitTimes)
 		s.Still = slices.Clone(s.Still) // the loop keeps changing the original while the reply is sent
+		s.Drops = slices.Clone(s.Drops)
 		s.Saturations = slices.Clone(l.saturation.periods)
 		s.Uptime = l.clock.Now() - l.start
 		s.Held = l.engine.QueuedFrames()
@@ -296,7 +297,12 @@ func (l *forwardingLoop) receive() (drained bool, err error) {
 			b = l.scratch[:n]
 			l.scratch = l.engine.Alloc(maxFrameSize)
 		}
+
+		overflows := l.engine.overflows
 		l.engine.PushMatched(src, dst, matched, b, arrival)
+		if l.engine.overflows > overflows {
+			l.recordDrop()
+		}
 	}
 	return false, nil
 }
@@ -338,6 +344,18 @@ func (l *forwardingLoop) recordStall(from, to time.Duration) {
 	l.stats.Still = append(all, Still{from, to})
 }
 
+// recordDrop records that a frame was lost just now.
+func (l *forwardingLoop) recordDrop() {
+	const maxSpans, maxGap = 256, 100 * time.Millisecond
+
+	now := l.clock.Now()
+	if n := len(l.stats.Drops); n > 0 && (now-l.stats.Drops[n-1].End <= maxGap || n == maxSpans) {
+		l.stats.Drops[n-1].End = now
+		return
+	}
+	l.stats.Drops = append(l.stats.Drops, Still{now, now})
+}
+
 // flushBatch writes the frames of l.writeBatch to the TAP device, in a single write if possible.
 func (l *forwardingLoop) flushBatch() {
 	l.stats.Writes += uint64(len(l.writeBatch))
@@ -353,6 +371,7 @@ func (l *forwardingLoop) flushBatch() {
 	for _, f := range l.writeBatch {
 		if rawWrite(tapFD, f.Data) != 0 {
 			l.stats.WriteErrors++
+			l.recordDrop()
 		}
 	}
 }

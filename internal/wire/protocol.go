@@ -62,6 +62,8 @@ type Stats struct {
 	// Still lists the stalls of [MinStallDuration] or longer, by the host's monotonic clock. When the list is full, a
 	// new stall extends the last entry.
 	Still []Still `json:"still,omitempty"`
+	// Drops lists when frames were lost to a full buffer or a write error, in the same way.
+	Drops []Still `json:"drops,omitempty"`
 	// Saturations lists the periods in which the link emulator limited the traffic.
 	Saturations []Saturation `json:"saturations,omitempty"`
 	// Overruns counts the frames that the link emulator was too slow to read. The parent process sets this field.

@@ -94,6 +94,7 @@ func (j *judgement) collectDoubts() doubts {
 		j.doubtTracer(),
 		j.doubtHostMemory(),
 		j.doubtTestbed(),
+		j.doubtLostPackets(),
 		j.doubtProxies(),
 		j.doubtTampering(),
 		j.doubtStoreFailure(),

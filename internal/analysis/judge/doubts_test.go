@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/judgetest"
@@ -99,6 +100,41 @@ func TestDoubtWithholdsOnlyWhatItCanExplain(t *testing.T) {
 		return withRecordedEvent(run.Event{T: at, Type: run.Note, Kind: run.TracedCrashNote, Node: node})
 	}
 
+	lostPacket := func(_ string, at int64) judgementEdit {
+		drops := run.WireData{Lost: 1, Drops: []run.Span{{Start: at, End: at}}}
+		return func(j *judgement) {
+			j.res.Wire.Lost = 1
+			withRecordedEvent(run.Event{Type: run.WireReport, Data: run.Pack(drops)})(j)
+		}
+	}
+	removedFault := func(node string, at int64) judgementEdit {
+		return func(j *judgement) {
+			withHealedFault("cpu.quota", run.EffectVerified, run.CauseRemovedExternally.Mark(map[string]any{}))(j)
+			fault := &j.res.Faults[0]
+			fault.Nodes = []string{node}
+			fault.Start = at
+			fault.End = at + ms
+			withRecordedEvent(run.Event{T: at, Type: run.FaultFired, Fault: fault.ID, Kind: fault.Kind})(j)
+		}
+	}
+	nodeLeftDown := func(node string, at int64) judgementEdit {
+		return withRecordedEvent(run.Event{T: at, Type: run.MemberChanged, Kind: run.MemberDown, Node: node})
+	}
+	brokenTool := func(string, int64) judgementEdit {
+		return func(j *judgement) { j.toolProblem = findings.Finding{Reason: run.ToolBroken, Why: "x"} }
+	}
+	idleTest := func(_ string, at int64) judgementEdit {
+		return func(j *judgement) {
+			j.rec.Plan.Load.Tool = &plan.Tool{TimeLimit: time.Minute}
+			j.res.Phases[0].Ops = map[string]run.Ops{"all": {Response: run.Quantiles{P99: s}}}
+			j.res.Recovery = &run.Recovery{Class: run.Recovered, Start: at - 2*s, End: at + 2*s}
+		}
+	}
+
+	inOrder := []judgementEdit{func(j *judgement) {
+		slices.SortStableFunc(j.rec.Events, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })
+	}}
+
 	// A word of withholds is for one failure. It has L if a doubt long before it withholds it, J for one just before
 	// it, A for one after it, and O for one just before it on another node.
 	for _, d := range []struct {
@@ -115,13 +151,22 @@ func TestDoubtWithholdsOnlyWhatItCanExplain(t *testing.T) {
 		{run.DiskFull, event(run.DiskSpaceLow, run.SpaceData{}), "LJO LJO LJO LJO - LJO -"},
 		{run.NodeEnded, event(run.NodeOOM, run.OOMData{}), "LJO LJO LJO LJO LJO LJO -"},
 		{run.NodeEnded, tracedCrash, "- LJO LJO LJO LJO LJO -"},
+		{run.NodeEnded, removedFault, "LJ - - - - - -"},
+		// These follow a lost packet, or a time without requests.
+		{run.TestbedLate, lostPacket, "- - - JO JO JO -"},
+		{run.TooLittleData, idleTest, "- JO - - - - -"},
+		// These concern the whole run, whenever they were noticed.
+		{run.WasInterrupted, event(run.Interrupted, nil), "- - LJAO LJAO LJAO LJAO -"},
+		{run.TestbedBroken, event(run.TestbedFailed, nil), "LJO - LJAO LJAO LJAO LJAO -"},
+		{run.ToolBroken, brokenTool, "- - - LJAO LJAO - -"},
+		{run.TooLittleData, nodeLeftDown, "- - LJAO - - - -"},
 	} {
 		var words []string
 		for _, f := range failures {
 			word := ""
 			placements := []judgementEdit{d.at("n1", 2*s), d.at("n1", f.onset-500*ms), d.at("n1", 50*s), d.at("n2", f.onset-500*ms)}
 			for i, placed := range placements {
-				j := newPassingJudgement(t, slices.Concat([]judgementEdit{onLongLoad, placed}, f.edits)...)
+				j := newPassingJudgement(t, slices.Concat([]judgementEdit{onLongLoad, placed}, f.edits, inOrder)...)
 				j.decideVerdict()
 
 				res := j.res

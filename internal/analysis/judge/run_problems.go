@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/progress"
@@ -70,14 +71,34 @@ func (j *judgement) findRunProblem() findings.Finding {
 	} else if e.Text != "" {
 		return findings.Finding{Reason: run.EndedEarly, Why: "the run ended early: " + run.FirstLine(e.Text)}
 	}
-	// Packets that the link emulator lost have the same effect as an unplanned fault.
-	if lost := j.res.Wire.Lost; lost > 0 {
-		return findings.Finding{
-			Reason: run.TestbedLate,
-			Why:    fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", lost),
-		}
-	}
 	return findings.Finding{}
+}
+
+// lostPacketAftermath is how long TCP may take to replace a lost packet, or to connect again.
+const lostPacketAftermath = int64(2 * time.Second)
+
+// doubtLostPackets returns a doubt for each period in which the link emulator lost packets, which has the effect of an
+// unplanned fault.
+func (j *judgement) doubtLostPackets() (all doubts) {
+	if j.res.Wire.Lost == 0 {
+		return nil
+	}
+
+	d := doubt{explains: incompleteRun, span: record.AllTime, forbidsPass: true}
+	d.Reason = run.TestbedLate
+	d.Why = fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", j.res.Wire.Lost)
+
+	drops := record.ValueOrZero(j.rec.Testbed.LinkEmulator).Drops
+	if drops == nil {
+		return doubts{d}
+	}
+	for _, drop := range drops {
+		timed := d
+		timed.span = run.Span{Start: drop.Start, End: drop.End + lostPacketAftermath}
+		timed.Why += ", at " + quantity.TimeOffset(drop.Start)
+		all = append(all, timed)
+	}
+	return all
 }
 
 // findUnconfirmedStop returns a finding if the live check stopped the run at a violation that the checks of the whole
