@@ -88,22 +88,22 @@ func addBursts(series []Loss) {
 }
 
 // threadsOnRequestPath returns the times of the clients and of the node that waited longest. Replicas work in parallel,
-// so their waits overlap. While a fault starves a node, most waits are due to that fault. They then count only as far
-// as one equal competitor would cause them.
+// so their waits overlap. Most waits of a node that a fault starves are due to that fault. They count only as far as
+// one equal competitor would cause them.
 func (r Recorded) threadsOnRequestPath(in run.HostCPUInterval) run.ThreadTimes {
 	var node run.ThreadTimes
 	for name, times := range in.Threads {
-		if name != run.ClientThreads {
-			node = run.ThreadTimes{Run: max(node.Run, times.Run), Wait: max(node.Wait, times.Wait)}
+		if name == run.ClientThreads {
+			continue
 		}
+		if r.isPlanned(run.NodeThrottled, name, in.Span) {
+			times.Wait = min(times.Wait, times.Run)
+		}
+		node = run.ThreadTimes{Run: max(node.Run, times.Run), Wait: max(node.Wait, times.Wait)}
 	}
 
 	clients := in.Threads[run.ClientThreads]
-	path := run.ThreadTimes{Run: node.Run + clients.Run, Wait: node.Wait + clients.Wait}
-	if r.isPlanned(run.NodeThrottled, "", in.Span) {
-		path.Wait = min(path.Wait, path.Run)
-	}
-	return path
+	return run.ThreadTimes{Run: node.Run + clients.Run, Wait: node.Wait + clients.Wait}
 }
 
 // shareBehindOthers returns the share of an interval that threads lost to other programs.

@@ -59,6 +59,21 @@ func TestOtherProgramsCostWhatTheThreadsWaitedForThem(t *testing.T) {
 	}
 }
 
+func TestFaultThatStarvesOneNodeExplainsOnlyItsOwnWaits(t *testing.T) {
+	for starved, want := range map[string]float64{"n1": 0.05, "n2": 0.45} {
+		r := recordedIntervals(run.HostCPUInterval{
+			CPUs:       2,
+			ForeignCPU: 0.5,
+			Use:        &run.CPUUse{},
+			Threads:    map[string]run.ThreadTimes{"n1": {Run: 50 * ms, Wait: 450 * ms}, "n2": {Run: 50 * ms}},
+		})
+		r.Planned = func(what run.StallKind, node string, _ run.Span) bool {
+			return what == run.NodeThrottled && (node == starved || node == "")
+		}
+		assertEqual(t, starved, New(r.Losses(), Load{}).LostShare(spanOf(0, 500)), want)
+	}
+}
+
 func TestCostOfStealQuotasAndUnmeasuredWaits(t *testing.T) {
 	steal := func(ofDemand, ofAll float64) run.HostCPUInterval {
 		return run.HostCPUInterval{
