@@ -66,6 +66,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		Network: full.Network, Load: full.planLoad(),
 		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checksWithDefaults(), WorkDir: full.WorkDir,
 	}
+	p.NeedsFailover = full.Timeline.NeedsFailover
 	p.Target.Warnings = full.Target.Warnings
 	if p.SHA256 == "" {
 		p.SHA256 = hashScenarioValue(full)

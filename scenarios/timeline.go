@@ -26,6 +26,9 @@ type Timeline struct {
 	Load   []LoadEntry `json:",omitempty"` // temporary changes of the client load, such as bursts
 	Repeat *Repeat     `json:",omitempty"` // how to repeat the faults, load entries and actions; nil to run them once
 
+	// NeedsFailover makes a run inconclusive if none of its outages of the leader ends in a failover.
+	NeedsFailover bool `json:",omitempty"`
+
 	// Steered lets the load tool request the faults and actions while it runs, for at most TimeLimit. The other fields
 	// must then be empty.
 	Steered   bool          `json:",omitempty"`
@@ -60,6 +63,8 @@ func timelineSpec(t *Timeline, w *Workload) *spec.Spec {
 			},
 		}),
 		spec.Optional("repeat", repeatSpec(&t.Repeat)),
+		spec.Optional("needs_failover", spec.Bool("makes a run inconclusive if its faults stop the leader or cut it "+
+			"off, and no other node ever takes over (default false)", func(v bool) { t.NeedsFailover = v })),
 		spec.Optional("steered", spec.Bool("lets the load tool in `workload.command`, such as your own test, request "+
 			"the faults and actions at the URL in BROWNOUT_CONTROL. The tool runs once, and the run ends with it. An "+
 			"exit code other than 0 fails the run", func(v bool) { t.Steered = v })),

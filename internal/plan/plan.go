@@ -47,6 +47,9 @@ type Plan struct {
 	// disk and the CPUs that they need.
 	ComparedFaults []Fault `json:"compared_faults,omitempty"`
 
+	// NeedsFailover is set if the run proves nothing unless an outage of the leader ends in a failover.
+	NeedsFailover bool `json:"needs_failover,omitempty"`
+
 	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
 	RecordCalls bool `json:"record_calls,omitempty"`
 

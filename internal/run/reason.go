@@ -61,6 +61,7 @@ const (
 	// NothingObserved means that a check had no operations to examine.
 	NothingObserved        Reason = "nothing_observed"
 	TooLittleData          Reason = "too_little_observed" // too little data for an expectation
+	NoFailover             Reason = "no_failover"         // the timeline needs a failover, and none took place
 	RequestsUnanswered     Reason = "requests_unanswered" // only a lower bound of a latency is known
 	SetupFailed            Reason = "setup_failed"        // an init or setup step of the scenario failed
 	LoginRefused           Reason = "login_refused"       // a login or a certificate was refused
@@ -94,6 +95,6 @@ func Reasons() []Reason {
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy, DelayExceeded, FsyncInterrupted, LoadUnmeasured,
-		RequestFailing, FunctionTooHot, DataRace,
+		RequestFailing, FunctionTooHot, DataRace, NoFailover,
 	}
 }

@@ -48,8 +48,10 @@ type Result struct {
 	Replication   *Replication  `json:"replication,omitempty"` // nil with one replica, and in older results
 	Checklist     Checklist     `json:"checklist,omitzero"`    // empty in older results
 	Progress      Progress      `json:"progress"`
-	Partitions    []Partition   `json:"partitions,omitempty"` // the progress of a connected majority in each partition
-	Recovery      *Recovery     `json:"recovery,omitempty"`   // nil without a disturbance and a recovery phase
+	LongestOutage *Outage       `json:"longest_outage,omitempty"` // nil unless it is notable
+	Failovers     *Failovers    `json:"failovers,omitempty"`      // nil without an outage of the leader
+	Partitions    []Partition   `json:"partitions,omitempty"`     // the progress of each connected majority
+	Recovery      *Recovery     `json:"recovery,omitempty"`       // nil without a disturbance and a recovery phase
 	Diagnosis     Diagnosis     `json:"diagnosis"`
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`
@@ -180,6 +182,27 @@ type Downtime struct {
 	Median      int64  `json:"median_ns"`
 	Repetitions int    `json:"repetitions"`
 	AtLeast     bool   `json:"at_least,omitempty"` // an outage had not ended when the load did
+}
+
+// An Outage is a time in which no request of a class succeeded.
+type Outage struct {
+	Span
+	Of      string `json:"of"`                 // see [Downtime.Of]
+	Phase   string `json:"phase"`              // in which it began
+	AtLeast bool   `json:"at_least,omitempty"` // it had not ended when the load did
+}
+
+// LongestDowntime returns the run's longest outage, or the zero value. Older results have only those of the periods.
+func (r *Result) LongestDowntime() (longest Downtime) {
+	if o := r.LongestOutage; o != nil {
+		longest = Downtime{Of: o.Of, Max: o.Length(), AtLeast: o.AtLeast}
+	}
+	for _, p := range r.Periods {
+		if p.Downtime.Max > longest.Max {
+			longest = p.Downtime
+		}
+	}
+	return longest
 }
 
 // NodeLoads compares the nodes that got the requests of a period.
@@ -342,6 +365,10 @@ type Expectation struct {
 	Since int64 `json:"since_ns,omitempty"`
 	// MayHideStorm is set if a slow caller or a busy host left `no retry storm` inconclusive.
 	MayHideStorm bool `json:"may_hide_storm,omitempty"`
+	// Period is set for a limit whose text names none, such as "in fault".
+	Period string `json:"period,omitempty"`
+	// LongerOutage is set if a limit on downtime was met, but the run had a longer outage outside its period.
+	LongerOutage *Outage `json:"longer_outage,omitempty"`
 	// FixedPool is set if a latency limit failed only because requests waited for a client of a fixed pool.
 	FixedPool *FixedPoolMiss `json:"fixed_pool,omitempty"`
 }

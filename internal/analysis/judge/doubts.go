@@ -100,6 +100,7 @@ func (j *judgement) collectDoubts() doubts {
 		j.doubtStoreFailure(),
 		j.doubtLoad(),
 		j.doubtIdleTest(),
+		j.doubtExercise(),
 	)
 	return slices.DeleteFunc(all, func(d doubt) bool { return d.Why == "" })
 }

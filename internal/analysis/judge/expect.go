@@ -57,7 +57,28 @@ func (j *judgement) evaluateExpectations() {
 			j.failIfUnanswered(p, &e)
 		}
 		j.explainFixedPool(p, &e)
+		j.addScope(p, &e)
 		j.res.Expectations = append(j.res.Expectations, e)
+	}
+}
+
+// addScope adds to a limit that was met what its text does not say: its period, and a longer outage outside that.
+func (j *judgement) addScope(p record.Expectation, e *run.Expectation) {
+	isLimit := p.Kind == expect.Comparison || p.Kind == expect.Telemetry
+	if e.Verdict != run.Pass || e.Observed == nil || !isLimit || p.CountsFromHeal() {
+		return
+	}
+
+	if _, hasFaultPhase := record.FindPhase(j.res.Phases, "fault"); hasFaultPhase && p.Period.Name == "" {
+		e.Period = "in fault"
+	}
+	if p.Metric.Name != metric.Downtime {
+		return
+	}
+
+	outage := loadmetrics.LongestOutage(j.rec, p.Metric.Ops(), j.res.Phases)
+	if outage != nil && float64(outage.Length()) > *e.Observed {
+		e.LongerOutage = outage
 	}
 }
 

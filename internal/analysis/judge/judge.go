@@ -33,6 +33,7 @@ import (
 	"brownout/internal/analysis/judge/internal/nodemetrics"
 	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -119,6 +120,7 @@ func buildResult(
 	res.Load.Extra = rec.ExtraRequests()
 	res.Host = assessHost(rec, res.Phases)
 	res.Faults = faultResults(rec, res.Phases)
+	blameHostForCPUFaults(rec, res.Faults)
 	rec.LoadEntries = verifyLoadEntries(rec, res.Phases)
 	res.LoadEntries = rec.LoadEntries
 	confirmStoreFailure(rec, res.Faults)
@@ -126,6 +128,7 @@ func buildResult(
 	res.FailedNodes = rec.FailedNodes
 	res.Actions = actionResults(rec, res.Phases)
 	res.Periods = timelineEntryMetrics(rec, &res)
+	res.LongestOutage = loadmetrics.LongestOutage(rec, metric.Ops{Kind: loadmetrics.AllKinds}, res.Phases)
 	markDisturbedPeriods(rec, &res)
 	addPlannedDetails(rec, res.Faults)
 	res.Fixes = fixResults(rec, res.Phases)
@@ -135,6 +138,7 @@ func buildResult(
 	addChecks(ctx, rec, &res, checks)
 	res.Progress = progress.AssessProgress(rec, res.Faults)
 	res.Partitions = progress.AssessPartitions(rec, res.Faults)
+	res.Failovers = countFailovers(rec, res.Faults)
 	classifyRecovery(rec, &res)
 	applySearchLimits(rec, &res.Progress)
 	res.Replicas = progress.CompareReplicas(rec)

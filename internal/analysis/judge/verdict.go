@@ -62,6 +62,7 @@ func (j *judgement) rankCandidates(store storeFailures) []candidate {
 		{run.Inconclusive, j.withRootCause(j.stalledLoadFinding())},
 		{run.Inconclusive, j.firstCommandWithVerdict(run.Inconclusive)},
 		{run.Inconclusive, j.findUntestedCluster()},
+		{run.Inconclusive, j.findMissingFailover()},
 		{run.Inconclusive, j.findUnjudgedWriteGap()},
 		{run.Inconclusive, j.findUnknownPosition()},
 		{run.Inconclusive, j.findInconclusiveCheck()},

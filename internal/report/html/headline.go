@@ -62,6 +62,7 @@ var reasonTexts = map[run.Reason]string{
 	run.BaselineUnstable:       "the baseline was not stable",
 	run.Undecided:              "the checker did not finish",
 	run.NothingObserved:        "no read or no write succeeded",
+	run.NoFailover:             "no outage of the leader ended in a failover",
 	run.TooLittleData:          "an expectation had too few samples",
 	run.LoginRefused:           "a login or a certificate was refused",
 	run.SetupFailed:            "a step of the scenario failed",

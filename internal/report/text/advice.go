@@ -45,8 +45,10 @@ var adviceByReason = map[run.Reason]string{
 	run.BaselineUnstable: "use a longer warmup and baseline",
 	run.Undecided:        "allow more time with brownout check RUN --budget 10m, or use more keys or less load",
 	run.NothingObserved:  "use a mix with reads and writes, and a longer run",
-	run.TooLittleData:    "lengthen the phase or the fault, or increase the load",
-	run.LoginRefused:     "make target.auth and target.tls match the nodes' configuration",
+	run.NoFailover: "read the followers' logs. If the store only elects slowly, shorten its election timeout to half " +
+		"of an outage, or lengthen the outages; timeline.needs_failover: false accepts a fixed leader",
+	run.TooLittleData: "lengthen the phase or the fault, or increase the load",
+	run.LoginRefused:  "make target.auth and target.tls match the nodes' configuration",
 	run.SetupFailed: "correct the step; if it ran before the server was ready, set target.ready. " +
 		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +

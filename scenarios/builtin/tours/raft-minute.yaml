@@ -11,6 +11,7 @@ name: raft-minute
 target: {kind: kvserver}
 timeline:
   baseline: 1s
+  needs_failover: true
   load:
     # Under a light load, a node that returns is repaired from the log, and not by a snapshot.
     - {at: 24s, for: 9s, rate: 0.3x}

@@ -60,6 +60,32 @@ func AddDowntime(rec *record.Record, periods []run.Period, spans map[string][]ru
 	}
 }
 
+// LongestOutage returns the longest outage of some requests that ended after the warm-up, or nil if none is notable.
+func LongestOutage(rec *record.Record, ops metric.Ops, phases []run.Phase) (longest *run.Outage) {
+	if len(phases) == 0 || !hasOutages(rec) || rec.Testbed.Tool.UnreliableLatency() != "" {
+		return nil
+	}
+
+	warmup, _ := record.FindPhase(phases, "warmup")
+	length := opstats.NotableOutage(phases)
+	findOutages(rec, ops, func(class string, o opstats.Outage) {
+		if o.Length() >= length && o.End > warmup.End {
+			length = o.Length() + 1
+			longest = &run.Outage{Span: o.Span, Of: class, AtLeast: o.IsOpenEnded()}
+		}
+	})
+	if longest == nil {
+		return nil
+	}
+
+	for _, p := range phases {
+		if p.Start <= longest.Start && p.End > p.Start {
+			longest.Phase = p.Name
+		}
+	}
+	return longest
+}
+
 // longestOutagesOf returns the longest outage that each of the faults caused. Only Of, Max and AtLeast are set.
 func longestOutagesOf(rec *record.Record, faults []run.Span) []run.Downtime {
 	const negligible = opstats.MinNotableOutage / 10

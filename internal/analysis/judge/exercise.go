@@ -1,0 +1,124 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+
+	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A store that acknowledges nothing has a clean history. So a pass needs writes in each period in which the store
+// should have taken them, unless the store or the scenario, and not the host, kept it from that.
+
+// A testedPeriod is a part of the run in which the store had a quorum.
+type testedPeriod struct {
+	run.Span
+	name string // such as "the baseline"
+	// isHostsFault reports whether the host, with this share of the time, can be why requests timed out. From the first
+	// fault on, they may time out on a quiet host too.
+	isHostsFault func(lostShare float64) bool
+}
+
+// doubtExercise returns a doubt if the host kept the store from serving a period. A campaign weighs each of its trials
+// itself, and its runs share the host on purpose.
+func (j *judgement) doubtExercise() doubts {
+	if _, hasTrials := j.rec.LastEvent(run.TrialStarted); hasTrials {
+		return nil
+	}
+
+	host := j.rec.Interference().Only(
+		interference.Quota, interference.OtherPrograms, interference.Steal, interference.Disk)
+	for _, period := range j.periodsWithQuorum() {
+		if !period.isHostsFault(host.LostShare(period.Span)) {
+			continue
+		}
+
+		if share, what := unservedShare(j.rec, period.Span); interference.Distorts(share) {
+			worst, _ := host.Worst(period.Span)
+			worst.MarkNoisy(&j.res.Host, "")
+			why := fmt.Sprintf("the store was hardly tested: %.0f %% of the %s in %s timed out or were not sent, and %s",
+				100*share, what, period.name, host.Describe(period.Span))
+			return doubts{{Finding: findings.Finding{Reason: worst.Source.Reason(), Why: why}, forbidsPass: true}}
+		}
+	}
+	return nil
+}
+
+// periodsWithQuorum returns the baseline, each fault that left a majority connected, and the recovery.
+func (j *judgement) periodsWithQuorum() (periods []testedPeriod) {
+	addPhase := func(name string, isHostsFault func(float64) bool) {
+		if p, ok := record.FindPhase(j.res.Phases, name); ok {
+			periods = append(periods, testedPeriod{run.Span{Start: p.Start, End: p.End}, "the " + name, isHostsFault})
+		}
+	}
+
+	addPhase("baseline", interference.Distorts)
+	for _, f := range j.res.Faults {
+		if span := (run.Span{Start: f.Start, End: f.End}); j.hasQuorumDuring(span) {
+			periods = append(periods, testedPeriod{span, f.ID + " " + f.Kind, interference.Dominates})
+		}
+	}
+	addPhase("recovery", interference.Dominates)
+	return periods
+}
+
+// hasQuorumDuring reports whether all faults of a period together leave a majority of each replica set connected.
+func (j *judgement) hasQuorumDuring(period run.Span) bool {
+	var sites []run.Site
+	for _, f := range j.res.Faults {
+		if stopsOrCuts(f) && period.Overlap(run.Span{Start: f.Start, End: f.End}) > 0 {
+			sites = append(sites, f.Site())
+		}
+	}
+
+	return !slices.ContainsFunc(j.rec.Nodes.Replicas().Names(), func(node string) bool {
+		return connectedMajority(replicaSetOf(j.rec, node), sites...) == nil
+	})
+}
+
+// unservedShare returns the share of a period's writes that failed for lack of time, or that of all its requests if the
+// load has no keys or no writes.
+func unservedShare(rec *record.Record, period run.Span) (share float64, what string) {
+	var requests, writes struct{ all, unserved float64 }
+	for o := range rec.OpsDuring(period.Start, period.End) {
+		if !period.Contains(o.Due) {
+			continue
+		}
+
+		class := &requests
+		if rec.Plan.Load.Source().Keyed && !o.Kind.IsRead() {
+			class = &writes
+		}
+		class.all++
+		if interference.FailedByOverload(o, int64(rec.Plan.Load.Timeout)) {
+			class.unserved++
+		}
+	}
+
+	if writes.all > 0 {
+		return writes.unserved / writes.all, "writes"
+	}
+	return requests.unserved / max(requests.all, 1), "requests"
+}
+
+// blameHostForCPUFaults names the host as the reason why a fault that competes for CPU time was not verified. Its meter
+// cannot tell busy neighbours from a program that removes the fault.
+func blameHostForCPUFaults(rec *record.Record, faults []run.Fault) {
+	others := rec.Interference().Only(interference.OtherPrograms, interference.Quota)
+	for i := range faults {
+		f := &faults[i]
+		span := run.Span{Start: f.Start, End: f.End}
+		isOnCPU := plan.SubsystemOf(f.Kind) == plan.SubsystemCPU
+		if !isOnCPU || f.Bit == run.EffectVerified || !interference.Dominates(others.LostShare(span)) {
+			continue
+		}
+
+		f.Bit = run.EffectUnmeasured
+		f.Measured = run.CauseProbeStarved.Mark(f.Measured)
+		f.Why = others.Describe(span)
+	}
+}

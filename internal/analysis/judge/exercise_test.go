@@ -1,0 +1,88 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// withQuota lets a CPU quota throttle brownout for a share of the first 8 s.
+func withQuota(share float64) judgementEdit {
+	throttled := run.HostCPUInterval{Span: run.Span{End: 8 * s}, Throttled: share, Quota: "a quota"}
+	data := run.HostData{CPUIntervals: []run.HostCPUInterval{throttled}}
+	return withRecordedEvent(run.Event{Type: run.HostNoise, Phase: "baseline", Data: run.Pack(data)})
+}
+
+// withTimeouts replaces the load with 100 puts a second, of which some time out in the second that begins at from.
+func withTimeouts(from int64, timeouts int) judgementEdit {
+	return func(j *judgement) {
+		j.rec.MeasuredOps = history.NewTable(judgetest.PutsWithTimeouts(from, 100, timeouts))
+	}
+}
+
+func TestCleanHistoryIsNoPassIfTheHostKeptTheStoreFromServing(t *testing.T) {
+	type edits = []judgementEdit
+	inFault := func(site string) judgementEdit {
+		return func(j *judgement) {
+			withThreeNodes("process.pause", site)(j)
+			withTimeouts(4*s, 90)(j)
+			j.res.Phases = j.res.Phases[:1]
+		}
+	}
+	trial := withRecordedEvent(run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})})
+
+	for name, tt := range map[string]struct {
+		edits edits
+		want  run.Reason
+	}{
+		"a starved baseline":           {edits{withQuota(0.16), withTimeouts(s, 16)}, run.HostBusy},
+		"too little lost time":         {edits{withQuota(0.14), withTimeouts(s, 90)}, run.AllChecksPassed},
+		"too few timeouts":             {edits{withQuota(0.9), withTimeouts(s, 15)}, run.AllChecksPassed},
+		"a starved recovery":           {edits{withQuota(0.5), withTimeouts(5*s, 16)}, run.HostBusy},
+		"a starved failover":           {edits{withQuota(0.5), inFault("n1")}, run.HostBusy},
+		"a failover on a busier host":  {edits{withQuota(0.49), inFault("n1")}, run.AllChecksPassed},
+		"the scenario took a majority": {edits{withQuota(0.9), inFault("n1 n2")}, run.AllChecksPassed},
+		"a violation":                  {edits{withQuota(0.9), withTimeouts(s, 90), addViolation}, run.WriteLost},
+		"a run of a campaign":          {edits{withQuota(0.9), withTimeouts(s, 90), trial}, run.AllChecksPassed},
+	} {
+		j := newPassingJudgement(t, tt.edits...)
+		j.decideVerdict()
+		judgetest.AssertEqual(t, name, j.res.Reason, tt.want)
+	}
+}
+
+func TestBusyHostIsNoProgramThatRemovedACPUFault(t *testing.T) {
+	for _, tt := range []struct {
+		kind  string
+		share float64
+		want  run.Cause
+	}{
+		{"cpu.contend", 0.5, run.CauseProbeStarved},
+		{"cpu.contend", 0.4, run.CauseRemovedExternally},
+		{"net.delay", 0.9, run.CauseRemovedExternally},
+	} {
+		removed := run.CauseRemovedExternally.Mark(map[string]any{})
+		j := newPassingJudgement(t, withQuota(tt.share), withHealedFault(tt.kind, run.EffectAbsent, removed))
+
+		blameHostForCPUFaults(j.rec, j.res.Faults)
+		judgetest.AssertEqual(t, tt.kind, run.CauseOf(j.res.Faults[0].Measured), tt.want)
+	}
+}
+
+func TestLimitOnDowntimeNamesItsPeriodAndALongerOutage(t *testing.T) {
+	for text, wantPeriod := range map[string]string{"downtime < 3s": "in fault", "downtime in baseline < 3s": ""} {
+		j, expectation := newTwoPhaseJudgement(t, text, func(o *history.Op) {
+			if 12*s <= o.Due && o.Due < 16*s {
+				o.Return = 16 * s
+			}
+		})
+		j.res.Phases = append(j.res.Phases, run.Phase{Name: "fault"})
+
+		e := run.Expectation{Verdict: run.Pass, Observed: new(float64(ms))}
+		j.addScope(expectation, &e)
+		want := &run.Outage{Span: run.Span{Start: 12 * s, End: 16 * s}, Of: "writes", Phase: "recovery"}
+		judgetest.AssertEqual(t, text, []any{e.Period, e.LongerOutage}, []any{wantPeriod, want})
+	}
+}

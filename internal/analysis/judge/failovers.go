@@ -1,0 +1,114 @@
+package judge
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/plan"
+	"brownout/internal/plan/linkgraph"
+	"brownout/internal/run"
+)
+
+// minLeaderOutage is the length from which a store is expected to replace its leader. A shorter outage counts only if
+// the store does.
+const minLeaderOutage = int64(500 * time.Millisecond)
+
+// countFailovers returns nil if no fault was an outage of a leader.
+func countFailovers(rec *record.Record, faults []run.Fault) *run.Failovers {
+	var counts run.Failovers
+	elections := run.Elections(rec.Testbed.Leaders)
+
+	for _, f := range faults {
+		lost := leadersLostTo(rec, f)
+		length := cmp.Or(int64(plan.Params(f.Requested).Duration("length")), f.End-f.Start)
+		staysInOffice := func(leader run.LeaderEvent) bool {
+			return !slices.ContainsFunc(elections, func(e run.LeaderEvent) bool {
+				return e.Shard == leader.Shard && e.Node != leader.Node && f.Start <= e.At && e.At <= f.End
+			})
+		}
+
+		isCompleted := !slices.ContainsFunc(lost, staysInOffice)
+		if lost == nil || (!isCompleted && length < minLeaderOutage) {
+			continue
+		}
+		counts.Outages++
+		if isCompleted {
+			counts.Completed++
+		}
+	}
+
+	if counts.Outages == 0 {
+		return nil
+	}
+	return &counts
+}
+
+// leadersLostTo returns the leader of each shard that a fault stopped or cut off from a majority.
+func leadersLostTo(rec *record.Record, f run.Fault) (lost []run.LeaderEvent) {
+	if f.End <= f.Start || !stopsOrCuts(f) {
+		return nil
+	}
+
+	for shard := range rec.Testbed.NumShards {
+		leader := leaderAt(rec, shard, f.Start)
+		majority := connectedMajority(replicaSetOf(rec, leader.Node), f.Site())
+		if majority != nil && !slices.Contains(majority, leader.Node) {
+			lost = append(lost, leader)
+		}
+	}
+	return lost
+}
+
+// stopsOrCuts reports whether a fault takes its nodes or links out of service, and does not merely slow them down.
+func stopsOrCuts(f run.Fault) bool {
+	effects := record.EffectsOf(f)
+	return effects.Any(plan.EndsProcess|plan.StallsProcess|plan.DropsConnections) && !effects.Any(plan.StarvesProcess)
+}
+
+// leaderAt returns the latest leader of a shard that has only one at a time, or the zero value.
+func leaderAt(rec *record.Record, shard int, at int64) (leader run.LeaderEvent) {
+	for _, e := range rec.Testbed.Leaders {
+		if e.Shard == shard && e.Node != "" && e.AllLeaders == nil && e.At <= at {
+			leader = e
+		}
+	}
+	return leader
+}
+
+// replicaSetOf returns the replicas that hold the same data as a node, or nil if it is no replica.
+func replicaSetOf(rec *record.Record, node string) []string {
+	replicas := rec.Nodes.Replicas()
+	i := slices.IndexFunc(replicas, func(n plan.Node) bool { return n.Name == node })
+	if i < 0 {
+		return nil
+	}
+	return replicas.Where(func(n plan.Node) bool { return n.Set == replicas[i].Set }).Names()
+}
+
+// connectedMajority returns the replicas that can still form a quorum without the nodes and the links of the sites.
+func connectedMajority(replicas []string, sites ...run.Site) []string {
+	graph := linkgraph.Graph{Nodes: replicas}
+	for _, site := range sites {
+		for _, link := range site.Links {
+			graph.Cut = append(graph.Cut, linkgraph.Link(link))
+		}
+		for _, node := range site.Nodes {
+			for _, peer := range replicas {
+				graph.Cut = append(graph.Cut, linkgraph.Link{From: node, To: peer})
+			}
+		}
+	}
+	return graph.ConnectedMajority()
+}
+
+// findMissingFailover returns a finding if the timeline is meant to test failovers, and the run had none.
+func (j *judgement) findMissingFailover() findings.Finding {
+	counts := j.res.Failovers
+	if !j.rec.Plan.NeedsFailover || counts == nil || counts.Completed > 0 {
+		return findings.Finding{}
+	}
+	return findings.Finding{Reason: run.NoFailover, Why: counts.String() + ", so no election was tested"}
+}

@@ -1,0 +1,73 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/run"
+)
+
+// withThreeNodes makes n1 the leader of three replicas, and adds a verified fault from 2 s to 6 s.
+func withThreeNodes(kind, site string) judgementEdit {
+	return func(j *judgement) {
+		j.rec.Plan.Target.Nodes = 3
+		j.rec.Nodes = j.rec.Plan.Layout()
+		withLeaderFrom(-s, "n1")(j)
+
+		withHealedFault(kind, run.EffectVerified, nil)(j)
+		j.res.Faults[0].Nodes = strings.Fields(site)
+		j.res.Faults[0].End = 6 * s
+	}
+}
+
+func withLeaderFrom(at int64, node string) judgementEdit {
+	return withRecordedEvent(run.Event{T: at, Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{})})
+}
+
+func TestOutagesOfTheLeaderAreCountedWithTheirFailovers(t *testing.T) {
+	none, one := &run.Failovers{Outages: 1}, &run.Failovers{Outages: 1, Completed: 1}
+
+	for _, tt := range []struct {
+		name, kind, site string
+		pause            int64
+		electedAt        int64
+		want             *run.Failovers
+	}{
+		{"killed", "process.kill", "n1", 0, 3 * s, one},
+		{"elected only after the heal", "process.kill", "n1", 0, 6*s + ms, none},
+		{"cut off in one direction", "net.partition", "n2>n1 n3>n1", 0, 3 * s, one},
+		{"a long pause", "gc.pause", "n1", 500 * ms, 9 * s, none},
+		{"a short pause", "gc.pause", "n1", 499 * ms, 9 * s, nil},
+		{"a short pause with a failover", "gc.pause", "n1", 100 * ms, 3 * s, one},
+		{"a follower", "process.kill", "n2", 0, 9 * s, nil},
+		{"one of its links", "net.partition", "n1>n2 n2>n1", 0, 9 * s, nil},
+		{"its clients", "net.partition", "client>n1", 0, 9 * s, nil},
+		{"no majority", "process.kill", "n1 n2", 0, 9 * s, nil},
+		{"only slow", "net.delay", "n1>n2 n1>n3", 0, 9 * s, nil},
+	} {
+		j := newPassingJudgement(t, withThreeNodes(tt.kind, tt.site), withLeaderFrom(tt.electedAt, "n3"))
+		j.res.Faults[0].Requested = map[string]any{"length_ns": tt.pause}
+		judgetest.AssertEqual(t, tt.name, countFailovers(j.rec, j.res.Faults), tt.want)
+	}
+}
+
+func TestRunWithoutAFailoverPassesOnlyIfItNeedsNone(t *testing.T) {
+	for _, tt := range []struct {
+		needsFailover bool
+		counts        *run.Failovers
+		want          run.Reason
+	}{
+		{true, &run.Failovers{Outages: 9}, run.NoFailover},
+		{true, &run.Failovers{Outages: 9, Completed: 1}, run.AllChecksPassed},
+		{true, nil, run.AllChecksPassed},
+		{false, &run.Failovers{Outages: 9}, run.AllChecksPassed},
+	} {
+		j := newPassingJudgement(t)
+		j.rec.Plan.NeedsFailover = tt.needsFailover
+		j.res.Failovers = tt.counts
+
+		j.decideVerdict()
+		judgetest.AssertEqual(t, j.res.Why, j.res.Reason, tt.want)
+	}
+}

@@ -1,0 +1,18 @@
+package run
+
+import "fmt"
+
+// Failovers counts the faults that stopped a leader or cut it off, while a majority could have replaced it.
+type Failovers struct {
+	Outages int `json:"outages"`
+	// Completed counts the outages during which another node became the leader.
+	Completed int `json:"completed"`
+}
+
+func (f Failovers) String() string {
+	outages := "outages"
+	if f.Outages == 1 {
+		outages = "outage"
+	}
+	return fmt.Sprintf("%d of %d %s of the leader ended in a failover", f.Completed, f.Outages, outages)
+}
