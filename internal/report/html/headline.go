@@ -85,7 +85,7 @@ func headline(r run.Result) string {
 		func(e run.Expectation) bool { return e.Verdict != run.Fail })
 	switch r.Verdict {
 	case run.Pass:
-		return passText(r) + downtimeText(r.Periods)
+		return passText(r) + downtimeText(r.LongestDowntime())
 	case run.Violation:
 		if v := r.Consistency.Violations; len(v) > 0 {
 			anomaly := cmp.Or(anomalyTexts[v[0].Title()], v[0].Label)
@@ -106,7 +106,7 @@ func headline(r run.Result) string {
 			return "A node reported a data race."
 		}
 		if (r.Reason == run.ExpectationMissed || r.Reason == "") && len(missed) > 0 {
-			return failedExpectationsText(missed)
+			return failedExpectationsText(missed) + downtimeText(r.LongestDowntime())
 		}
 	case run.Inconclusive:
 		if r.EndedInTracedCrash() {
@@ -133,14 +133,7 @@ func passText(r run.Result) string {
 }
 
 // downtimeText returns a further sentence on the longest outage, or "". A pass need not have had a limit on it.
-func downtimeText(periods []run.Period) string {
-	var longest run.Downtime
-	for _, p := range periods {
-		if p.Downtime.Max > longest.Max {
-			longest = p.Downtime
-		}
-	}
-
+func downtimeText(longest run.Downtime) string {
 	switch {
 	case longest.Max == 0:
 		return ""

@@ -29,6 +29,10 @@ func TestHeadlineStatesVerdictAndReasonInOneSentence(t *testing.T) {
 			"The run passed, with a warning. The longest downtime was 11s.",
 		},
 		{
+			run.Result{Verdict: run.Pass, LongestOutage: &run.Outage{Span: run.Span{Start: 6e9, End: 10e9}}},
+			"The run passed; its scenario has no expectations. The longest downtime was 4s.",
+		},
+		{
 			run.Result{Verdict: run.Fail, Expectations: []run.Expectation{{Verdict: run.Pass}, missed}},
 			"Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x.",
 		},

@@ -51,6 +51,7 @@ func FormatObservedValue(e run.Expectation) string {
 		return ""
 	}
 	value := markBound(FormatQuantity(*e.Observed, e.Unit), e.AtLeast)
+	value = joinNonEmpty(" ", value, e.Period)
 	if e.Refused > 0 {
 		value += fmt.Sprintf(", without %d refused", e.Refused)
 	}

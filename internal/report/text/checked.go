@@ -2,6 +2,7 @@ package text
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -130,6 +131,17 @@ func lowerBoundsNote(r run.Result) string {
 	return withLabel("only a lower bound: ", strings.Join(texts, ", "))
 }
 
+// longerOutageNote names an outage that a limit on downtime left out, or returns "".
+func longerOutageNote(r run.Result) string {
+	for _, e := range r.Expectations {
+		if e.LongerOutage != nil {
+			return fmt.Sprintf("%s leaves out a longer outage: %s",
+				joinNonEmpty(" ", e.Text, e.Period), DescribeOutage(*e.LongerOutage))
+		}
+	}
+	return ""
+}
+
 // VerdictNotes returns all that qualifies a verdict. Every view of a verdict prints these lines.
 func VerdictNotes(r run.Result) []string {
 	notes := scopeNotes(r)
@@ -141,7 +153,7 @@ func VerdictNotes(r run.Result) []string {
 
 // scopeNotes returns the [VerdictNotes] that are not warnings.
 func scopeNotes(r run.Result) []string {
-	notes := []string{"", unreachedLimitsNote(r.Faults), lowerBoundsNote(r), skippedChecksNote(r)}
+	notes := []string{"", unreachedLimitsNote(r.Faults), lowerBoundsNote(r), longerOutageNote(r), skippedChecksNote(r)}
 	if g := r.Guarantee; g != nil {
 		notes[0] = g.Text // The text itself says that it is about a guarantee.
 	}

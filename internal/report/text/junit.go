@@ -39,6 +39,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	r = MarkSkippedChecks(r)
 	s := ci.Suite{Name: junitClassName(r.Scenario, r.Number)}
 	out := VerdictNotes(r)
+	out = append(out, openQuestions(r)...)
 	for _, line := range RecoveryLines(r.Recovery) {
 		out = append(out, "recovery: "+line)
 	}
@@ -90,6 +91,21 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	}
 	s.Seconds = fmt.Sprintf("%.3f", float64(end)/1e9)
 	return s
+}
+
+// openQuestions returns the undecided checks that have no test case, since they do not decide the verdict.
+func openQuestions(r run.Result) (lines []string) {
+	if r.Failovers != nil {
+		lines = append(lines, r.Failovers.String())
+	}
+
+	r.Checks = nil
+	for _, c := range otherChecks(r) {
+		if c.verdict == "unknown" || c.verdict == "stalled" {
+			lines = append(lines, c.name+" "+c.verdict+": "+c.why)
+		}
+	}
+	return lines
 }
 
 // verdictCaseBody returns the body of the test case "verdict": the notes, and the end of each failed node's log.

@@ -3,6 +3,7 @@ package text
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"brownout/internal/run"
@@ -14,6 +15,12 @@ func LatencyTableNotes(r run.Result) (notes []string) {
 		notes = append(notes, disturbance)
 	}
 	notes = append(notes, downtimeNotes(r)...)
+	if hasOutageOfItsOwn(r) {
+		notes = append(notes, "longest downtime: "+DescribeOutage(*r.LongestOutage))
+	}
+	if r.Failovers != nil {
+		notes = append(notes, r.Failovers.String())
+	}
 
 	for _, p := range r.Phases {
 		if p.ByNode != nil {
@@ -100,6 +107,19 @@ func downtimeNotes(r run.Result) (notes []string) {
 		notes = append(notes, fmt.Sprintf("downtime of %s: %s", name, DescribeDowntime(p.Downtime)))
 	}
 	return notes
+}
+
+// hasOutageOfItsOwn reports whether the longest outage is longer than those of the timeline's entries.
+func hasOutageOfItsOwn(r run.Result) bool {
+	return r.LongestOutage != nil && !slices.ContainsFunc(r.Periods, func(p run.Period) bool {
+		return p.Downtime.Max >= r.LongestOutage.Length()
+	})
+}
+
+// DescribeOutage returns the length of an outage, which requests it concerns, and when it began.
+func DescribeOutage(o run.Outage) string {
+	return fmt.Sprintf("%s (%s) from %s%s", markBound(FormatDuration(o.Length()), o.AtLeast), o.Of,
+		FormatRunTime(o.Start), withLabel(", in ", o.Phase))
 }
 
 // DescribeDowntime returns the length of an outage, and which requests it concerns.

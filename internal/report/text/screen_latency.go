@@ -183,6 +183,9 @@ func (s *shortReport) printLatency() {
 	for _, note := range LatencyTableNotes(s.result) {
 		s.printLine("  ", note, 2)
 	}
+	if extra := s.result.Load.Extra.Describe(); extra != "" {
+		s.printLine("  ", extra, unlimitedRows)
+	}
 	if s.density < densityEssentialsOnly {
 		s.printLatencyNotes(slices.ContainsFunc(rows, func(r intervalRow) bool { return r.Errors() > 0 }))
 	}
@@ -229,9 +232,6 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 	if t := s.result.Load.Tool; t != nil && t.Restarts > 0 {
 		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", quantity.Plural(t.Restarts, "restart"),
 			t.Failures), rows)
-	}
-	if extra := s.result.Load.Extra.Describe(); extra != "" {
-		s.printLine("  ", extra, unlimitedRows)
 	}
 	if s.density >= densityClippedNotes {
 		return

@@ -173,6 +173,7 @@ func otherChecks(r run.Result) []checkResult {
 	all := []checkResult{
 		replicas,
 		{name: "progress", verdict: r.Progress.Verdict, why: r.Progress.Why},
+		majorityCheck(r),
 	}
 	all = slices.DeleteFunc(all, func(c checkResult) bool { return c.why == "" })
 	for _, c := range r.Checks {
@@ -185,6 +186,29 @@ func otherChecks(r run.Result) []checkResult {
 		all = append(all, checkResult{c.Name, string(c.Verdict), cmp.Or(c.Brief, why), c.Output})
 	}
 	return all
+}
+
+// majorityCheck returns the first partition in which a connected majority was not seen to make progress. It returns
+// the zero value if there is none, or if an expectation says so already.
+func majorityCheck(r run.Result) checkResult {
+	open := slices.DeleteFunc(slices.Clone(r.Partitions), func(p run.Partition) bool {
+		isExpected := slices.ContainsFunc(r.Expectations, func(e run.Expectation) bool { return e.Why == p.Why })
+		return isExpected || (p.Outcome != run.ProgressUnknown && p.Outcome != run.MajorityStalled)
+	})
+	if len(open) == 0 {
+		return checkResult{}
+	}
+
+	check := checkResult{name: "majority", verdict: "unknown"}
+	if open[0].Outcome == run.MajorityStalled {
+		check.verdict = "stalled"
+	}
+	check.why = "during " + strings.Join(open[0].Faults, ", ")
+	if len(open) > 1 {
+		check.why += fmt.Sprintf(" and %d more", len(open)-1)
+	}
+	check.why += ", " + open[0].Why
+	return check
 }
 
 // formatCheckDetails joins a check's statistics and its reason. For a check that was skipped, it returns only the
