@@ -9,6 +9,7 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/analysis/judge/internal/checkers"
+	"brownout/internal/analysis/judge/internal/extras"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/readback"
@@ -34,7 +35,7 @@ func runChecks(ctx context.Context, rec *record.Record, opt Options) (checks []r
 		}
 	}
 	for _, f := range findings {
-		f = withUntimedRequestNote(rec, doubtEvictedKeys(rec, f))
+		f = withUntimedRequestNote(rec, extras.DoubtEvictedKeys(rec, f))
 		if f.Name == checker.Durable {
 			rec.DurabilityFinding = f
 		}
@@ -69,7 +70,7 @@ func addChecks(ctx context.Context, rec *record.Record, res *run.Result, checks 
 		}
 		return
 	}
-	c, durability := keyValueResults(rec, kv)
+	c, durability := extras.KeyValueResults(rec, kv)
 	res.Consistency = checkers.ConvertConsistency(c)
 	res.Consistency.MayBeEvicted = c.Verdict != kv.Consistency().Verdict
 	addDurability(rec, res, durability, checks)

@@ -3,6 +3,7 @@ package judge
 import (
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/run"
 )
@@ -100,7 +101,7 @@ func (j *judgement) collectDoubts() doubts {
 		j.doubtStoreFailure(),
 		j.doubtLoad(),
 		j.doubtIdleTest(),
-		j.doubtExercise(),
+		doubts{{Finding: experiment.FindStarvedPeriod(j.rec, j.res), forbidsPass: true}},
 	)
 	return slices.DeleteFunc(all, func(d doubt) bool { return d.Why == "" })
 }

@@ -187,3 +187,31 @@ func (j *judgement) evaluateWith(p record.Expectation, change func(*record.Recor
 	e := changed.evaluate(p)
 	return e
 }
+
+// findAuditPauses returns a finding if a closed loop may have missed a throughput only because its clients were busy
+// with audit reads.
+func (j *judgement) findAuditPauses(p record.Expectation, v run.Verdict) findings.Finding {
+	if p.Err != nil || v != run.Fail || p.Metric.Name != metric.Throughput || j.rec.History.AuditReads == nil {
+		return findings.Finding{}
+	}
+
+	periods, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
+	var paused, total int64
+	for _, period := range record.MergeSpans(periods) {
+		total += (period.End - period.Start) * int64(j.rec.Plan.Load.Clients)
+		for _, read := range j.rec.History.AuditReads {
+			paused += max(min(read.End, period.End)-max(read.Start, period.Start), 0)
+		}
+	}
+
+	e := j.evaluate(p)
+	share := float64(paused) / float64(max(total, 1))
+	if e.Observed == nil || e.Limit == nil || !metric.ComparisonHolds(*e.Observed/(1-share), p.Cmp, *e.Limit) {
+		return findings.Finding{}
+	}
+	return findings.Finding{
+		Reason: run.LoadNotSent,
+		Why: fmt.Sprintf("the clients spent %.0f %% of the time on brownout's audit reads, "+
+			"which can explain the miss; set workload.extra_reads: false", 100*share),
+	}
+}

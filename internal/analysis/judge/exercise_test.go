@@ -3,6 +3,7 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -66,7 +67,7 @@ func TestBusyHostIsNoProgramThatRemovedACPUFault(t *testing.T) {
 		removed := run.CauseRemovedExternally.Mark(map[string]any{})
 		j := newPassingJudgement(t, withQuota(tt.share), withHealedFault(tt.kind, run.EffectAbsent, removed))
 
-		blameHostForCPUFaults(j.rec, j.res.Faults)
+		experiment.BlameHostForCPUFaults(j.rec, j.res.Faults)
 		judgetest.AssertEqual(t, tt.kind, run.CauseOf(j.res.Faults[0].Measured), tt.want)
 	}
 }

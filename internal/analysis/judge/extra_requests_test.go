@@ -6,6 +6,7 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/analysis/judge/internal/checkers"
+	"brownout/internal/analysis/judge/internal/extras"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
@@ -41,10 +42,10 @@ func TestAbsentKeyIsNoViolationIfTheCanariesMayHaveDisplacedIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, f := range found[:2] {
-			judgetest.AssertEqual(t, tt.name+": "+f.Name, doubtEvictedKeys(rec, f).Verdict, tt.want)
+			judgetest.AssertEqual(t, tt.name+": "+f.Name, extras.DoubtEvictedKeys(rec, f).Verdict, tt.want)
 		}
 
-		consistency, durability := keyValueResults(rec, rec.Checker.(checkers.RegisterChecker))
+		consistency, durability := extras.KeyValueResults(rec, rec.Checker.(checkers.RegisterChecker))
 		judgetest.AssertEqual(t, tt.name+": consistency", consistency.Verdict, tt.want)
 		judgetest.AssertEqual(t, tt.name+": lost", durability.Lost != nil, tt.want == checker.Illegal)
 		rec.Checker.Close()
@@ -59,7 +60,7 @@ func TestWritesThatTheCanariesCrowdedOutCountInNoMetric(t *testing.T) {
 	}
 
 	judgetest.AssertEqual(t, "measured operations", rec.MeasuredOps.Len(), 2)
-	if warnings := canaryWarnings(rec); len(warnings) != 1 || !strings.Contains(warnings[0], "1 refused write;") {
+	if warnings := extras.CanaryWarnings(rec); len(warnings) != 1 || !strings.Contains(warnings[0], "1 refused write;") {
 		t.Errorf("warnings %q, want one that counts the refused write", warnings)
 	}
 }

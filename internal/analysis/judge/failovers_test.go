@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/run"
 )
@@ -48,7 +49,7 @@ func TestOutagesOfTheLeaderAreCountedWithTheirFailovers(t *testing.T) {
 	} {
 		j := newPassingJudgement(t, withThreeNodes(tt.kind, tt.site), withLeaderFrom(tt.electedAt, "n3"))
 		j.res.Faults[0].Requested = map[string]any{"length_ns": tt.pause}
-		judgetest.AssertEqual(t, tt.name, countFailovers(j.rec, j.res.Faults), tt.want)
+		judgetest.AssertEqual(t, tt.name, experiment.CountFailovers(j.rec, j.res.Faults), tt.want)
 	}
 }
 

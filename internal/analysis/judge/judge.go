@@ -6,6 +6,7 @@
 //
 // The packages below internal/ read the run (record), and check its history (checkers). They measure the load
 // (loadmetrics) and the nodes (nodemetrics), find hangs (progress), and judge an application's calls (callers).
+// They also check that the experiment took place (experiment), and allow for brownout's own requests (extras).
 // buildResult calls them in order. This package adds the results of the timeline's entries (phases.go, actions.go,
 // fixes.go, load_entries.go), evaluates the expectations (expect.go), and decides the verdict.
 //
@@ -29,6 +30,7 @@ import (
 	"brownout/internal/analysis/diagnose"
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/judge/internal/checkers"
+	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/loadmetrics"
 	"brownout/internal/analysis/judge/internal/nodemetrics"
 	"brownout/internal/analysis/judge/internal/progress"
@@ -120,7 +122,7 @@ func buildResult(
 	res.Load.Extra = rec.ExtraRequests()
 	res.Host = assessHost(rec, res.Phases)
 	res.Faults = faultResults(rec, res.Phases)
-	blameHostForCPUFaults(rec, res.Faults)
+	experiment.BlameHostForCPUFaults(rec, res.Faults)
 	rec.LoadEntries = verifyLoadEntries(rec, res.Phases)
 	res.LoadEntries = rec.LoadEntries
 	confirmStoreFailure(rec, res.Faults)
@@ -138,7 +140,7 @@ func buildResult(
 	addChecks(ctx, rec, &res, checks)
 	res.Progress = progress.AssessProgress(rec, res.Faults)
 	res.Partitions = progress.AssessPartitions(rec, res.Faults)
-	res.Failovers = countFailovers(rec, res.Faults)
+	res.Failovers = experiment.CountFailovers(rec, res.Faults)
 	classifyRecovery(rec, &res)
 	applySearchLimits(rec, &res.Progress)
 	res.Replicas = progress.CompareReplicas(rec)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
@@ -62,7 +63,7 @@ func (j *judgement) rankCandidates(store storeFailures) []candidate {
 		{run.Inconclusive, j.withRootCause(j.stalledLoadFinding())},
 		{run.Inconclusive, j.firstCommandWithVerdict(run.Inconclusive)},
 		{run.Inconclusive, j.findUntestedCluster()},
-		{run.Inconclusive, j.findMissingFailover()},
+		{run.Inconclusive, experiment.FindMissingFailover(j.rec, j.res.Failovers)},
 		{run.Inconclusive, j.findUnjudgedWriteGap()},
 		{run.Inconclusive, j.findUnknownPosition()},
 		{run.Inconclusive, j.findInconclusiveCheck()},

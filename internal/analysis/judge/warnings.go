@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/extras"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/run"
@@ -41,7 +42,7 @@ func (j *judgement) warnings(store storeFailures, ranked []candidate) []string {
 	}
 
 	all = slices.Concat(all, j.httpWarnings(), j.splitWarnings(), j.stallWarnings(), hotFunctionWarnings(res.Faults),
-		j.steeringWarnings(), restartWarnings(rec), coverageWarnings(rec), canaryWarnings(rec))
+		j.steeringWarnings(), restartWarnings(rec), coverageWarnings(rec), extras.CanaryWarnings(rec))
 	switch chosen.verdict {
 	case run.Violation:
 		all = append(all, clientProgramWarning(rec))

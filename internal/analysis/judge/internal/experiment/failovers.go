@@ -1,4 +1,4 @@
-package judge
+package experiment
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 // the store does.
 const minLeaderOutage = int64(500 * time.Millisecond)
 
-// countFailovers returns nil if no fault was an outage of a leader.
-func countFailovers(rec *record.Record, faults []run.Fault) *run.Failovers {
+// CountFailovers returns nil if no fault was an outage of a leader.
+func CountFailovers(rec *record.Record, faults []run.Fault) *run.Failovers {
 	var counts run.Failovers
 	elections := run.Elections(rec.Testbed.Leaders)
 
@@ -104,10 +104,9 @@ func connectedMajority(replicas []string, sites ...run.Site) []string {
 	return graph.ConnectedMajority()
 }
 
-// findMissingFailover returns a finding if the timeline is meant to test failovers, and the run had none.
-func (j *judgement) findMissingFailover() findings.Finding {
-	counts := j.res.Failovers
-	if !j.rec.Plan.NeedsFailover || counts == nil || counts.Completed > 0 {
+// FindMissingFailover returns a finding if the timeline is meant to test failovers, and the run had none.
+func FindMissingFailover(rec *record.Record, counts *run.Failovers) findings.Finding {
+	if !rec.Plan.NeedsFailover || counts == nil || counts.Completed > 0 {
 		return findings.Finding{}
 	}
 	return findings.Finding{Reason: run.NoFailover, Why: counts.String() + ", so no election was tested"}

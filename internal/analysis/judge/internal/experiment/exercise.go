@@ -1,4 +1,8 @@
-package judge
+// Package experiment decides whether a run did what its faults were for.
+//
+// A store that acknowledges nothing has a clean history. So a pass needs writes in each period in which the store
+// should have taken them, unless the store or the scenario, and not the host, kept it from that.
+package experiment
 
 import (
 	"fmt"
@@ -11,9 +15,6 @@ import (
 	"brownout/internal/run"
 )
 
-// A store that acknowledges nothing has a clean history. So a pass needs writes in each period in which the store
-// should have taken them, unless the store or the scenario, and not the host, kept it from that.
-
 // A testedPeriod is a part of the run in which the store had a quorum.
 type testedPeriod struct {
 	run.Span
@@ -23,42 +24,42 @@ type testedPeriod struct {
 	isHostsFault func(lostShare float64) bool
 }
 
-// doubtExercise returns a doubt if the host kept the store from serving a period. A campaign weighs each of its trials
-// itself, and its runs share the host on purpose.
-func (j *judgement) doubtExercise() doubts {
-	if _, hasTrials := j.rec.LastEvent(run.TrialStarted); hasTrials {
-		return nil
+// FindStarvedPeriod returns a finding if the host kept the store from serving a period, and marks the host as noisy. A
+// campaign weighs each of its trials itself, and its runs share the host on purpose.
+func FindStarvedPeriod(rec *record.Record, res *run.Result) findings.Finding {
+	if _, hasTrials := rec.LastEvent(run.TrialStarted); hasTrials {
+		return findings.Finding{}
 	}
 
-	host := j.rec.Interference().Only(
+	host := rec.Interference().Only(
 		interference.Quota, interference.OtherPrograms, interference.Steal, interference.Disk)
-	for _, period := range j.periodsWithQuorum() {
+	for _, period := range periodsWithQuorum(rec, res) {
 		if !period.isHostsFault(host.LostShare(period.Span)) {
 			continue
 		}
 
-		if share, what := unservedShare(j.rec, period.Span); interference.Distorts(share) {
+		if share, what := unservedShare(rec, period.Span); interference.Distorts(share) {
 			worst, _ := host.Worst(period.Span)
-			worst.MarkNoisy(&j.res.Host, "")
+			worst.MarkNoisy(&res.Host, "")
 			why := fmt.Sprintf("the store was hardly tested: %.0f %% of the %s in %s timed out or were not sent, and %s",
 				100*share, what, period.name, host.Describe(period.Span))
-			return doubts{{Finding: findings.Finding{Reason: worst.Source.Reason(), Why: why}, forbidsPass: true}}
+			return findings.Finding{Reason: worst.Source.Reason(), Why: why}
 		}
 	}
-	return nil
+	return findings.Finding{}
 }
 
 // periodsWithQuorum returns the baseline, each fault that left a majority connected, and the recovery.
-func (j *judgement) periodsWithQuorum() (periods []testedPeriod) {
+func periodsWithQuorum(rec *record.Record, res *run.Result) (periods []testedPeriod) {
 	addPhase := func(name string, isHostsFault func(float64) bool) {
-		if p, ok := record.FindPhase(j.res.Phases, name); ok {
+		if p, ok := record.FindPhase(res.Phases, name); ok {
 			periods = append(periods, testedPeriod{run.Span{Start: p.Start, End: p.End}, "the " + name, isHostsFault})
 		}
 	}
 
 	addPhase("baseline", interference.Distorts)
-	for _, f := range j.res.Faults {
-		if span := (run.Span{Start: f.Start, End: f.End}); j.hasQuorumDuring(span) {
+	for _, f := range res.Faults {
+		if span := (run.Span{Start: f.Start, End: f.End}); hasQuorumDuring(rec, res.Faults, span) {
 			periods = append(periods, testedPeriod{span, f.ID + " " + f.Kind, interference.Dominates})
 		}
 	}
@@ -67,16 +68,16 @@ func (j *judgement) periodsWithQuorum() (periods []testedPeriod) {
 }
 
 // hasQuorumDuring reports whether all faults of a period together leave a majority of each replica set connected.
-func (j *judgement) hasQuorumDuring(period run.Span) bool {
+func hasQuorumDuring(rec *record.Record, faults []run.Fault, period run.Span) bool {
 	var sites []run.Site
-	for _, f := range j.res.Faults {
+	for _, f := range faults {
 		if stopsOrCuts(f) && period.Overlap(run.Span{Start: f.Start, End: f.End}) > 0 {
 			sites = append(sites, f.Site())
 		}
 	}
 
-	return !slices.ContainsFunc(j.rec.Nodes.Replicas().Names(), func(node string) bool {
-		return connectedMajority(replicaSetOf(j.rec, node), sites...) == nil
+	return !slices.ContainsFunc(rec.Nodes.Replicas().Names(), func(node string) bool {
+		return connectedMajority(replicaSetOf(rec, node), sites...) == nil
 	})
 }
 
@@ -105,9 +106,9 @@ func unservedShare(rec *record.Record, period run.Span) (share float64, what str
 	return requests.unserved / max(requests.all, 1), "requests"
 }
 
-// blameHostForCPUFaults names the host as the reason why a fault that competes for CPU time was not verified. Its meter
+// BlameHostForCPUFaults names the host as the reason why a fault that competes for CPU time was not verified. Its meter
 // cannot tell busy neighbours from a program that removes the fault.
-func blameHostForCPUFaults(rec *record.Record, faults []run.Fault) {
+func BlameHostForCPUFaults(rec *record.Record, faults []run.Fault) {
 	others := rec.Interference().Only(interference.OtherPrograms, interference.Quota)
 	for i := range faults {
 		f := &faults[i]

@@ -1,24 +1,19 @@
-package judge
+// Package extras keeps the side effects of brownout's untimed requests from being held against the store.
+package extras
 
 import (
 	"fmt"
 	"slices"
 
 	"brownout/checker"
-	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/judge/internal/checkers"
-	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
-	"brownout/internal/run"
 )
 
-// This file keeps the side effects of brownout's untimed requests from being held against the store.
-
-// canaryWarnings says what was not checked because the store could not keep the canaries.
-func canaryWarnings(rec *record.Record) (warnings []string) {
+// CanaryWarnings says what was not checked because the store could not keep the canaries.
+func CanaryWarnings(rec *record.Record) (warnings []string) {
 	if drops := rec.Testbed.KeyDrops; drops != nil {
 		warnings = append(warnings, fmt.Sprintf("the store drops unused keys even without a fault, so the loss of %s "+
 			"was not checked; workload.canaries: false writes none", quantity.Plural(drops.Canaries, "canary key")))
@@ -53,8 +48,8 @@ func mayBeEvictedKeys(rec *record.Record) bool {
 	return !slices.ContainsFunc(keyValue.Consistency().Conflicts, needsOtherCause)
 }
 
-// doubtEvictedKeys makes a violation undecided if the canaries may have caused it.
-func doubtEvictedKeys(rec *record.Record, f checker.Finding) checker.Finding {
+// DoubtEvictedKeys makes a violation undecided if the canaries may have caused it.
+func DoubtEvictedKeys(rec *record.Record, f checker.Finding) checker.Finding {
 	isAboutKeys := f.Name == checker.Linearizable || f.Name == checker.Durable
 	if !isAboutKeys || f.Verdict != checker.Illegal || !mayBeEvictedKeys(rec) {
 		return f
@@ -62,8 +57,8 @@ func doubtEvictedKeys(rec *record.Record, f checker.Finding) checker.Finding {
 	return checker.Finding{Name: f.Name, Main: f.Main, Verdict: checker.Unknown, Why: evictedKeysReason}
 }
 
-// keyValueResults returns the details of the key-value checks, as [doubtEvictedKeys] leaves them.
-func keyValueResults(rec *record.Record, kv checkers.RegisterChecker) (checker.Result, checker.DurabilityResult) {
+// KeyValueResults returns the details of the key-value checks, as [DoubtEvictedKeys] leaves them.
+func KeyValueResults(rec *record.Record, kv checkers.RegisterChecker) (checker.Result, checker.DurabilityResult) {
 	consistency, durability := kv.Consistency(), kv.Durability()
 	if !mayBeEvictedKeys(rec) {
 		return consistency, durability
@@ -82,32 +77,4 @@ func keyValueResults(rec *record.Record, kv checkers.RegisterChecker) (checker.R
 		}
 	}
 	return consistency, durability
-}
-
-// findAuditPauses returns a finding if a closed loop may have missed a throughput only because its clients were busy
-// with audit reads.
-func (j *judgement) findAuditPauses(p record.Expectation, v run.Verdict) findings.Finding {
-	if p.Err != nil || v != run.Fail || p.Metric.Name != metric.Throughput || j.rec.History.AuditReads == nil {
-		return findings.Finding{}
-	}
-
-	periods, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	var paused, total int64
-	for _, period := range record.MergeSpans(periods) {
-		total += (period.End - period.Start) * int64(j.rec.Plan.Load.Clients)
-		for _, read := range j.rec.History.AuditReads {
-			paused += max(min(read.End, period.End)-max(read.Start, period.Start), 0)
-		}
-	}
-
-	e := j.evaluate(p)
-	share := float64(paused) / float64(max(total, 1))
-	if e.Observed == nil || e.Limit == nil || !metric.ComparisonHolds(*e.Observed/(1-share), p.Cmp, *e.Limit) {
-		return findings.Finding{}
-	}
-	return findings.Finding{
-		Reason: run.LoadNotSent,
-		Why: fmt.Sprintf("the clients spent %.0f %% of the time on brownout's audit reads, "+
-			"which can explain the miss; set workload.extra_reads: false", 100*share),
-	}
 }
