@@ -214,6 +214,8 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 		kind := value(child, "kind")
 		isShared := slices.Contains([]string{"nodes", "disk"}, key)
 		return !isShared && kind != "" && kind != cmp.Or(value(base, "kind"), target.DefaultKind)
+	case "timeline":
+		return key == "needs_failover" && child.Entry("faults") != nil
 	case "workload.load":
 		return (key == "closed" && value(child, "rate") != "") ||
 			(key == "rate" && slices.Contains(spec.BoolSpellings[0], value(child, "closed")))

@@ -37,6 +37,26 @@ const smallScenarioFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync
 
 // TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded covers YAML aliases, the extends field and environment
 // variables. Each file must parse to the same scenario as its expanded equivalent, and the JSON schema must accept it.
+func TestOwnFaultsDoNotInheritTheNeedOfAFailover(t *testing.T) {
+	for timeline, want := range map[string]bool{
+		"{baseline: 2s}":                                               true,
+		"{needs_failover: false}":                                      false,
+		"{faults: [" + smallScenarioFault + "]}":                       false,
+		"{faults: [" + smallScenarioFault + "], needs_failover: true}": true,
+	} {
+		parent := editedSmallScenario("warmup: 1s", "warmup: 1s\n  needs_failover: true")
+		chdirWithFiles(t, "parent.yaml", parent, "x.yaml", "extends: parent.yaml\ntimeline: "+timeline)
+
+		got, _, err := Load("x.yaml", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got.Timeline.NeedsFailover != want {
+			t.Errorf("%s: needs a failover: %t, want %t", timeline, !want, want)
+		}
+	}
+}
+
 // The source that Load returns must parse to the same scenario in another directory and with other environment
 // variables.
 func TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded(t *testing.T) {
