@@ -79,13 +79,21 @@ var reasonTexts = map[run.Reason]string{
 	run.ExpectationUnsupported: "an expectation needs another version of brownout",
 }
 
-// headline returns the outcome of a run in one sentence.
+// headline returns the outcome of a run, and its longest outage unless a violation matters more.
 func headline(r run.Result) string {
+	if r.Verdict == run.Violation {
+		return outcomeText(r)
+	}
+	return outcomeText(r) + downtimeText(r.LongestDowntime())
+}
+
+// outcomeText returns the outcome of a run in one sentence.
+func outcomeText(r run.Result) string {
 	missed := slices.DeleteFunc(slices.Clone(r.Expectations),
 		func(e run.Expectation) bool { return e.Verdict != run.Fail })
 	switch r.Verdict {
 	case run.Pass:
-		return passText(r) + downtimeText(r.LongestDowntime())
+		return passText(r)
 	case run.Violation:
 		if v := r.Consistency.Violations; len(v) > 0 {
 			anomaly := cmp.Or(anomalyTexts[v[0].Title()], v[0].Label)
@@ -106,7 +114,7 @@ func headline(r run.Result) string {
 			return "A node reported a data race."
 		}
 		if (r.Reason == run.ExpectationMissed || r.Reason == "") && len(missed) > 0 {
-			return failedExpectationsText(missed) + downtimeText(r.LongestDowntime())
+			return failedExpectationsText(missed)
 		}
 	case run.Inconclusive:
 		if r.EndedInTracedCrash() {

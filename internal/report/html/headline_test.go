@@ -29,6 +29,10 @@ func TestHeadlineStatesVerdictAndReasonInOneSentence(t *testing.T) {
 			"The run passed, with a warning. The longest downtime was 11s.",
 		},
 		{
+			run.Result{Verdict: run.Inconclusive, LongestOutage: &run.Outage{Span: run.Span{End: 4e9}}},
+			"The run is inconclusive. The longest downtime was 4s.",
+		},
+		{
 			run.Result{Verdict: run.Pass, LongestOutage: &run.Outage{Span: run.Span{Start: 6e9, End: 10e9}}},
 			"The run passed; its scenario has no expectations. The longest downtime was 4s.",
 		},
