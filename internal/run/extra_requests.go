@@ -1,10 +1,6 @@
 package run
 
-import (
-	"fmt"
-
-	"brownout/internal/quantity"
-)
+import "fmt"
 
 // ExtraRequests counts the untimed requests that brownout sent during a load, for its checks.
 type ExtraRequests struct {
@@ -29,7 +25,12 @@ func (e *ExtraRequests) Describe() string {
 	} else if e.Writes == 0 {
 		settings = "extra_reads: false"
 	}
-	return fmt.Sprintf("%s; off with workload.%s", quantity.Plural(e.Writes+e.Reads, "extra request"), settings)
+
+	count := fmt.Sprintf("%d extra requests", e.Writes+e.Reads)
+	if e.Writes+e.Reads == 1 {
+		count = "1 extra request"
+	}
+	return count + "; off with workload." + settings
 }
 
 // KeyDropsData is the data of a [KeysDropped] event.
