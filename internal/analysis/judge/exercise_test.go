@@ -32,6 +32,15 @@ func TestCleanHistoryIsNoPassIfTheHostKeptTheStoreFromServing(t *testing.T) {
 			j.res.Phases = j.res.Phases[:1]
 		}
 	}
+	restartedAt := func(at int64) judgementEdit {
+		return func(j *judgement) {
+			inFault("n1 n2")(j)
+			j.res.Faults[0].Kind = "process.kill"
+			for _, node := range j.res.Faults[0].Nodes {
+				withRecordedEvent(run.Event{T: at, Type: run.NodeStarted, Node: node})(j)
+			}
+		}
+	}
 	trial := withRecordedEvent(run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})})
 
 	for name, tt := range map[string]struct {
@@ -45,6 +54,8 @@ func TestCleanHistoryIsNoPassIfTheHostKeptTheStoreFromServing(t *testing.T) {
 		"a starved failover":           {edits{withQuota(0.5), inFault("n1")}, run.HostBusy},
 		"a failover on a busier host":  {edits{withQuota(0.49), inFault("n1")}, run.AllChecksPassed},
 		"the scenario took a majority": {edits{withQuota(0.9), inFault("n1 n2")}, run.AllChecksPassed},
+		"a starved restart":            {edits{withQuota(0.9), restartedAt(4 * s)}, run.HostBusy},
+		"timeouts before a restart":    {edits{withQuota(0.9), restartedAt(5 * s)}, run.AllChecksPassed},
 		"a violation":                  {edits{withQuota(0.9), withTimeouts(s, 90), addViolation}, run.WriteLost},
 		"a run of a campaign":          {edits{withQuota(0.9), withTimeouts(s, 90), trial}, run.AllChecksPassed},
 	} {

@@ -6,7 +6,7 @@ package experiment
 
 import (
 	"fmt"
-	"slices"
+	"time"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/findings"
@@ -14,6 +14,9 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
+
+// minTestedPeriod leaves out moments that are too short to serve their writes on any host.
+const minTestedPeriod = int64(500 * time.Millisecond)
 
 // A testedPeriod is a part of the run in which the store had a quorum.
 type testedPeriod struct {
@@ -49,7 +52,7 @@ func FindStarvedPeriod(rec *record.Record, res *run.Result) findings.Finding {
 	return findings.Finding{}
 }
 
-// periodsWithQuorum returns the baseline, each fault that left a majority connected, and the recovery.
+// periodsWithQuorum returns the baseline, the parts of each fault with a connected majority, and the recovery.
 func periodsWithQuorum(rec *record.Record, res *run.Result) (periods []testedPeriod) {
 	addPhase := func(name string, isHostsFault func(float64) bool) {
 		if p, ok := record.FindPhase(res.Phases, name); ok {
@@ -58,27 +61,18 @@ func periodsWithQuorum(rec *record.Record, res *run.Result) (periods []testedPer
 	}
 
 	addPhase("baseline", interference.Distorts)
+	withQuorum := spansWithQuorum(rec, res.Faults)
 	for _, f := range res.Faults {
-		if span := (run.Span{Start: f.Start, End: f.End}); hasQuorumDuring(rec, res.Faults, span) {
+		for _, whole := range withQuorum {
+			span := run.Span{Start: max(whole.Start, f.Start), End: min(whole.End, f.End)}
+			if span.Length() < minTestedPeriod {
+				continue
+			}
 			periods = append(periods, testedPeriod{span, f.ID + " " + f.Kind, interference.Dominates})
 		}
 	}
 	addPhase("recovery", interference.Dominates)
 	return periods
-}
-
-// hasQuorumDuring reports whether all faults of a period together leave a majority of each replica set connected.
-func hasQuorumDuring(rec *record.Record, faults []run.Fault, period run.Span) bool {
-	var sites []run.Site
-	for _, f := range faults {
-		if stopsOrCuts(f) && period.Overlap(run.Span{Start: f.Start, End: f.End}) > 0 {
-			sites = append(sites, f.Site())
-		}
-	}
-
-	return !slices.ContainsFunc(rec.Nodes.Replicas().Names(), func(node string) bool {
-		return connectedMajority(replicaSetOf(rec, node), sites...) == nil
-	})
 }
 
 // unservedShare returns the share of a period's writes that failed for lack of time, or that of all its requests if the

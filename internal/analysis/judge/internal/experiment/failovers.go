@@ -8,7 +8,6 @@ import (
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
-	"brownout/internal/plan/linkgraph"
 	"brownout/internal/run"
 )
 
@@ -62,12 +61,6 @@ func leadersLostTo(rec *record.Record, f run.Fault) (lost []run.LeaderEvent) {
 	return lost
 }
 
-// stopsOrCuts reports whether a fault takes its nodes or links out of service, and does not merely slow them down.
-func stopsOrCuts(f run.Fault) bool {
-	effects := record.EffectsOf(f)
-	return effects.Any(plan.EndsProcess|plan.StallsProcess|plan.DropsConnections) && !effects.Any(plan.StarvesProcess)
-}
-
 // leaderAt returns the latest leader of a shard that has only one at a time, or the zero value.
 func leaderAt(rec *record.Record, shard int, at int64) (leader run.LeaderEvent) {
 	for _, e := range rec.Testbed.Leaders {
@@ -76,32 +69,6 @@ func leaderAt(rec *record.Record, shard int, at int64) (leader run.LeaderEvent) 
 		}
 	}
 	return leader
-}
-
-// replicaSetOf returns the replicas that hold the same data as a node, or nil if it is no replica.
-func replicaSetOf(rec *record.Record, node string) []string {
-	replicas := rec.Nodes.Replicas()
-	i := slices.IndexFunc(replicas, func(n plan.Node) bool { return n.Name == node })
-	if i < 0 {
-		return nil
-	}
-	return replicas.Where(func(n plan.Node) bool { return n.Set == replicas[i].Set }).Names()
-}
-
-// connectedMajority returns the replicas that can still form a quorum without the nodes and the links of the sites.
-func connectedMajority(replicas []string, sites ...run.Site) []string {
-	graph := linkgraph.Graph{Nodes: replicas}
-	for _, site := range sites {
-		for _, link := range site.Links {
-			graph.Cut = append(graph.Cut, linkgraph.Link(link))
-		}
-		for _, node := range site.Nodes {
-			for _, peer := range replicas {
-				graph.Cut = append(graph.Cut, linkgraph.Link{From: node, To: peer})
-			}
-		}
-	}
-	return graph.ConnectedMajority()
 }
 
 // FindMissingFailover returns a finding if the timeline is meant to test failovers, and the run had none.

@@ -9,7 +9,6 @@ import (
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
@@ -30,25 +29,10 @@ func newCatchUp(rec *record.Record, node string, end int64, faults []metric.Faul
 	c := catchUp{readyAt: end, nextFaultAt: nextFaultAfter(rec, end)}
 	for _, f := range faults {
 		if f.End <= end && (f.End == end || f.Site().Touches(node)) {
-			c.healedAt = max(c.healedAt, couldCatchUpFrom(rec, node, f.Fault))
+			c.healedAt = max(c.healedAt, rec.ReleaseTime(node, f.Fault))
 		}
 	}
 	return c
-}
-
-// couldCatchUpFrom returns when a fault let a node begin to catch up. A restart ends only when the node is ready, and
-// many stores are ready only once they have caught up. So the start of the new process counts.
-func couldCatchUpFrom(rec *record.Record, node string, f run.Fault) int64 {
-	if !slices.Contains(f.Site().Nodes, node) || !record.EffectsOf(f).Any(plan.EndsProcess) {
-		return f.End
-	}
-
-	for _, e := range slices.Backward(rec.Events) {
-		if e.Type == run.NodeStarted && e.Node == node && f.Start <= e.T && e.T <= f.End {
-			return e.T
-		}
-	}
-	return f.End
 }
 
 // A catchUpTracker measures how long one replica takes to catch up after each heal.

@@ -187,7 +187,7 @@ func describeCaughtUp(rec *record.Record, replicas []run.ReplicaLag, faults []ru
 // lastChanceToCatchUp returns the last heal or restart in the period in which a replica was behind, or 0.
 func lastChanceToCatchUp(rec *record.Record, replica run.ReplicaLag, faults []run.Fault) (at int64, what string) {
 	for _, f := range faults {
-		from := couldCatchUpFrom(rec, replica.Node, f)
+		from := rec.ReleaseTime(replica.Node, f)
 		if from <= at || from >= replica.Behind.End || f.End < replica.Behind.Start {
 			continue
 		}
