@@ -45,6 +45,13 @@ func TestAbsentKeyIsNoViolationIfTheCanariesMayHaveDisplacedIt(t *testing.T) {
 			judgetest.AssertEqual(t, tt.name+": "+f.Name, extras.DoubtEvictedKeys(rec, f).Verdict, tt.want)
 		}
 
+		for _, other := range []checker.Finding{
+			{Name: checker.Linearizable, Verdict: checker.OK},
+			{Name: "revisions", Verdict: checker.Illegal},
+		} {
+			judgetest.AssertEqual(t, tt.name+": "+other.Name, extras.DoubtEvictedKeys(rec, other), other)
+		}
+
 		consistency, durability := extras.KeyValueResults(rec, rec.Checker.(checkers.RegisterChecker))
 		judgetest.AssertEqual(t, tt.name+": consistency", consistency.Verdict, tt.want)
 		judgetest.AssertEqual(t, tt.name+": lost", durability.Lost != nil, tt.want == checker.Illegal)
@@ -95,6 +102,9 @@ func TestReplicaThatWasNotComparedIsNamed(t *testing.T) {
 		t.Errorf("%s: %s", lagging.Verdict, lagging.Why)
 	}
 	judgetest.AssertEqual(t, "not compared", compare(run.ReplicaReads{}).NotCompared, []string{"n3"})
+
+	unread := &run.ReplicaReadsData{Replicas: []run.ReplicaReads{{Node: "n1", HasNoPosition: true}}}
+	judgetest.AssertEqual(t, "none was read", compareReadData(&record.Record{}, unread).NotCompared, nil)
 }
 
 func TestCanariesThatACacheDroppedAreNoDifferenceBetweenReplicas(t *testing.T) {

@@ -53,6 +53,18 @@ func TestOutagesOfTheLeaderAreCountedWithTheirFailovers(t *testing.T) {
 	}
 }
 
+func TestOnlyANewLeaderOfTheSameShardIsAFailover(t *testing.T) {
+	ofSecondShard := func(at int64, node string) judgementEdit {
+		data := run.Pack(run.LeaderData{Shard: new(1)})
+		return withRecordedEvent(run.Event{T: at, Type: run.LeaderChanged, Node: node, Data: data})
+	}
+	missedProbe := withLeaderFrom(s, "")
+
+	j := newPassingJudgement(t,
+		withThreeNodes("process.kill", "n1"), ofSecondShard(0, "n2"), missedProbe, ofSecondShard(3*s, "n3"))
+	judgetest.AssertEqual(t, "failovers", experiment.CountFailovers(j.rec, j.res.Faults), &run.Failovers{Outages: 1})
+}
+
 func TestRunWithoutAFailoverPassesOnlyIfItNeedsNone(t *testing.T) {
 	for _, tt := range []struct {
 		needsFailover bool

@@ -275,9 +275,14 @@ func TestCatchUpAfterARestartCountsFromTheStartOfTheProcess(t *testing.T) {
 	level := judgetest.PositionSample("n1", 7*s, 10, 10)
 	level.Values[run.ReplicationUnobserved] = float64(5 * s)
 	rec := &record.Record{
-		Nodes:  replicasNamed("n1"),
-		Fsys:   judgetest.TelemetryOf(t, level),
-		Events: []run.Event{{T: -s, Type: run.NodeStarted, Node: "n1"}, {T: 2 * s, Type: run.NodeStarted, Node: "n1"}},
+		Nodes: replicasNamed("n1"),
+		Fsys:  judgetest.TelemetryOf(t, level),
+		Events: []run.Event{
+			{T: -s, Type: run.NodeStarted, Node: "n1"},
+			{T: 2 * s, Type: run.NodeStarted, Node: "n1"},
+			{T: 3 * s, Type: run.NodeStarted, Node: "n2"},
+			{T: 6 * s, Type: run.NodeReady, Node: "n1"},
+		},
 	}
 	kill := run.Fault{Kind: "process.kill", Nodes: []string{"n1"}, Start: s, End: 6 * s}
 
