@@ -57,7 +57,8 @@ func (t *Target) applyOverride(c cluster.Command, n *cluster.Node) cluster.Comma
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.env)) {
 		c.Env = slices.DeleteFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, name+"=") })
-		c.Env = append(c.Env, name+"="+ExpandArgsForNode([]string{BindNodePlaceholders(o.env[name], n.Name())}, n)[0])
+		value := expandOrKeep(BindNodePlaceholders(o.env[name], n.Name()), slices.Index(n.All(), n), NodeInfos(n))
+		c.Env = append(c.Env, name+"="+value)
 	}
 	return c
 }

@@ -38,7 +38,7 @@ type NodeInfo struct {
 // The names of the placeholders. A scalar placeholder expands to one value of a node. A list placeholder takes a
 // format, and applies it to several nodes.
 var (
-	scalarPlaceholders = []string{"name", "number", "ip", "port", "addr", "group", "data"}
+	scalarPlaceholders = []string{"name", "number", "index", "ip", "port", "addr", "group", "data"}
 	listPlaceholders   = []string{"peers", "others", "lines"}
 )
 
@@ -48,15 +48,13 @@ var placeholderPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$?\{?\{(?:[a-z][a-z0-9_-]*\.)?[a-z_]+( [^{}]*)?\}\}?`)
 })
 
-// formatFieldPattern matches a field such as <ip> in the format of a list placeholder.
-var formatFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<([a-z]+)>`) })
-
 // Expand replaces the placeholders in text for nodes[self], or for a command that runs outside the nodes if self is -1.
 //
-//	{name}, {number}, {ip}, {data}        for example n2, 2, 10.77.0.2, /data
+//	{name}, {number}, {index}, {ip}       for example n2, 2, 1, 10.77.0.2
 //	{peers <name>=http://<ip>:2380}       the node's replica set (an auxiliary node's group), separated by commas
 //	{others <ip>:7000}                    like peers, but without this node
 //	{lines server.<number>=<ip>:2888}     like peers, but one node per line
+//	{peers <ip>:7000 sep=;}               a list with another separator
 //	{primary.ip}, {standby.peers <ip>}    values of a group, a node or "all" replicas; a scalar is the first node's
 //
 // {{name}} yields the literal text {name}. Anything that is not a placeholder is left unchanged, because files may hold
@@ -168,24 +166,6 @@ func placeholderValue(whole, format string, self int, nodes []NodeInfo) (string,
 	return scalarValue(word, nodes[self]), nil
 }
 
-// formatNodes expands a list placeholder: it applies format to each node and joins the results.
-func formatNodes(word, format string, nodes []NodeInfo) (text string, err error) {
-	var parts []string
-	for _, n := range nodes {
-		parts = append(parts, formatFieldPattern().ReplaceAllStringFunc(format, func(m string) string {
-			if !slices.Contains(scalarPlaceholders, m[1:len(m)-1]) {
-				err = fmt.Errorf("{%s %s}: %s is not one of <%s>", word, format, m,
-					strings.Join(scalarPlaceholders, ">, <"))
-			}
-			return scalarValue(m[1:len(m)-1], n)
-		}))
-	}
-	if word == "lines" {
-		return strings.Join(parts, "\n"), err
-	}
-	return strings.Join(parts, ","), err
-}
-
 // scalarValue returns the value of a scalar placeholder for the node n.
 func scalarValue(word string, n NodeInfo) string {
 	switch word {
@@ -193,6 +173,8 @@ func scalarValue(word string, n NodeInfo) string {
 		return n.Name
 	case "number":
 		return strconv.Itoa(n.Number)
+	case "index":
+		return strconv.Itoa(n.Number - 1)
 	case "ip":
 		return n.IP.String()
 	case "port":
@@ -310,13 +292,24 @@ func placeOf(n *cluster.Node) NodeInfo {
 
 // ExpandArgs replaces the placeholders in each argument. An argument with an invalid placeholder is left unchanged.
 func ExpandArgs(argv []string, self int, nodes []NodeInfo) []string {
-	out := slices.Clone(argv)
-	for i, a := range argv {
-		if text, err := Expand(a, self, nodes); err == nil {
-			out[i] = text
+	out := argv[:0:0]
+	for _, arg := range argv {
+		text := expandOrKeep(arg, self, nodes)
+		if text != arg && isArgumentList(arg) {
+			out = append(out, strings.Fields(text)...)
+		} else {
+			out = append(out, text)
 		}
 	}
 	return out
+}
+
+// expandOrKeep is like [Expand], but returns a text with an invalid placeholder unchanged.
+func expandOrKeep(text string, self int, nodes []NodeInfo) string {
+	if expanded, err := Expand(text, self, nodes); err == nil {
+		return expanded
+	}
+	return text
 }
 
 // ExpandArgsForNode replaces the placeholders in each argument with the values of n.
@@ -333,14 +326,19 @@ func configuredIP(peer, n *cluster.Node) netip.Addr {
 	return peer.FirstIP4()
 }
 
-// expandConfig is like [ExpandArgsForNode], for the command, environment and files that n starts with. It uses the
+// configuredNodeInfos is like [NodeInfos], for the command, environment and files that n starts with. It uses the
 // original addresses of the other nodes.
-func expandConfig(argv []string, n *cluster.Node) []string {
+func configuredNodeInfos(n *cluster.Node) []NodeInfo {
 	places := NodeInfos(n)
 	for i, o := range n.All() {
 		places[i].IP = configuredIP(o, n)
 	}
-	return ExpandArgs(argv, slices.Index(n.All(), n), places)
+	return places
+}
+
+// expandConfig is like [ExpandArgsForNode], for the command that n starts with.
+func expandConfig(argv []string, n *cluster.Node) []string {
+	return ExpandArgs(argv, slices.Index(n.All(), n), configuredNodeInfos(n))
 }
 
 // ExpandEnv returns the variables in env as NAME=VALUE, sorted by name, with their placeholders expanded for n.
@@ -351,7 +349,9 @@ func ExpandEnv(env map[string]string, n *cluster.Node) (out []string) {
 	return out
 }
 
-func expandText(text string, n *cluster.Node) string { return expandConfig([]string{text}, n)[0] }
+func expandText(text string, n *cluster.Node) string {
+	return expandOrKeep(text, slices.Index(n.All(), n), configuredNodeInfos(n))
+}
 
 // BindNodePlaceholders makes the placeholders {node.name}, {node.ip}, ... in an action's command refer to the node
 // called name.

@@ -25,6 +25,12 @@ func TestExpandReplacesPlaceholdersAndRejectsUnknownOnes(t *testing.T) {
 		{`{"a":{"n":{number}}}`, `{"a":{"n":2}}`, ""},
 		{"echo ${name} $NAME; awk '{print $1}'; f() { x; }", "echo ${name} $NAME; awk '{print $1}'; f() { x; }", ""},
 		{"{{name}} and {{other}}", "{name} and {other}", ""},
+		{"--node {index} of {n3.index}", "--node 1 of 2", ""},
+		{"{peers <index>,<ip>:3030 sep=;}", "0,10.77.0.1:3030;1,10.77.0.2:3030;2,10.77.0.3:3030", ""},
+		{"{others <name> sep=space}", "n1 n3", ""},
+		{`[{others "<name>" sep=', '}]`, `["n1", "n3"]`, ""},
+		{"{others <number> sep=}", "13", ""},
+		{"{others -p <name> sep=args}", "-p n1 -p n3", ""},
 		{"{nmae}", "", "name"},
 		{"{node}", "", "want one of name"},
 		{"{peers}", "", "as in {peers <ip>:7000}"},
@@ -73,4 +79,21 @@ func FuzzExpand(f *testing.F) {
 			t.Errorf("Expand(%q) = %q", in, got)
 		}
 	})
+}
+
+func TestOnlyAListOnItsOwnBecomesSeveralArguments(t *testing.T) {
+	for _, tt := range []struct {
+		command string
+		want    []string
+	}{
+		{"x {others --peer <name> sep=args} y", []string{"x", "--peer", "n1", "--peer", "n3", "y"}},
+		{"x {others <name> sep=space}", []string{"x", "n1 n3"}},
+		{"sh -c 'x {others <name> sep=args}'", []string{"sh", "-c", "x n1 n3"}},
+		{"x {print a sep=args}", []string{"x", "{print a sep=args}"}},
+	} {
+		argv, err := SplitCommand(tt.command)
+		if diff := cmp.Diff(tt.want, ExpandArgs(argv, 1, threeNodes)); err != nil || diff != "" {
+			t.Errorf("%s: %v\n%s", tt.command, err, diff)
+		}
+	}
 }
