@@ -114,6 +114,7 @@ func (t *Target) loadCompose(file string) (errs Errors) {
 		{"groups", "each service is a group; override one with services: {NAME: {replica: false}}", t.Groups != nil},
 		{"command", "set it in the compose file", shared.Command != nil},
 		{"init", "use setup, or a service that runs once", shared.Init != nil},
+		{"workdir", "set working_dir in the compose file", shared.WorkDir != ""},
 		{"files", "use configs or a bind mount", shared.Files != nil},
 		{"show", "use a bind mount", shared.Show != nil},
 		{"shm_size", "set it in the compose file", shared.ShmBytes != 0},

@@ -30,6 +30,9 @@ func programFields(t *Target) []spec.Field {
 		spec.Optional("init", scriptSpec("with `kind: exec`, a command that prepares a node's data. It runs before "+
 			"`command` whenever the node's disk is empty",
 			"initdb -D {data}", func() *[]string { return &p().Init })),
+		spec.Optional("workdir", spec.LazyText("with `kind: exec`, the working directory of `command` and `init` in "+
+			"the node (default /). Write `\"{data}\"` for a program that keeps its files there",
+			"/data", func() *string { return &p().WorkDir })),
 		spec.Optional("port", spec.Int("with `kind: exec` or `compose`, the port on which each node serves "+
 			"clients", "7000",
 			"port %d", 1, 65535, func(v int) { p().Port = v })),

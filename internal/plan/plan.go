@@ -256,6 +256,7 @@ type Program struct {
 	Guarantees map[string]string `json:"guarantees,omitempty"`
 
 	Init     []string `json:"init,omitempty"`      // command that runs before Command whenever the node's disk is empty
+	WorkDir  string   `json:"workdir,omitempty"`   // working directory of Command and Init in the node; "" for /
 	TmpBytes int64    `json:"tmp_bytes,omitempty"` // size of /tmp; 0 for the default
 	ShmBytes int64    `json:"shm_bytes,omitempty"` // size of /dev/shm
 

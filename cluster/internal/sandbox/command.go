@@ -14,6 +14,8 @@ type Command struct {
 	// Init is a command that runs before Argv whenever the node's disk is empty, with the same Env and Files. Its
 	// writes are made durable.
 	Init []string
+	// Dir is the working directory of Argv and Init outside a container. It is created if necessary. The default is /.
+	Dir string
 
 	Restart      RestartPolicy
 	MaxRestarts  int            // maximum number of consecutive restarts by the policy; 0 means no limit

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -36,7 +37,8 @@ const LastLaunchFile = PrivateDir + "/launch.json"
 type launchSpec struct {
 	Argv, Env []string
 	Container *ContainerSpec
-	Files     int64 // limit on the number of open files; 0 means no limit is set
+	Files     int64  // limit on the number of open files; 0 means no limit is set
+	Dir       string // see [Command.Dir]
 }
 
 var LauncherArgv = []string{"brownout", "_init", launchFlag}
@@ -50,6 +52,9 @@ func launchMain() int {
 	err := errors.Join(json.NewDecoder(pipe).Decode(&l), pipe.Close())
 	if err == nil && l.Container != nil {
 		err = l.Container.enter()
+	}
+	if err == nil && l.Dir != "" {
+		err = enterWorkingDir(l.Dir)
 	}
 	if err == nil && l.Files > 0 {
 		err = l.limitFiles()
@@ -71,6 +76,14 @@ func launchMain() int {
 	}
 	fmt.Fprintf(os.Stderr, "brownout: error: execute %s: %v\n", l.Argv[0], err)
 	return 126
+}
+
+// enterWorkingDir changes to dir, and creates it if necessary.
+func enterWorkingDir(dir string) error {
+	if err := cmp.Or(os.MkdirAll(dir, 0o755), os.Chdir(dir)); err != nil {
+		return fmt.Errorf("working directory: %w", err)
+	}
+	return nil
 }
 
 // limitFiles sets the soft and the hard limit of open files. A container's own ulimit applies if it is lower.

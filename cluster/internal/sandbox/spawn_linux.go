@@ -64,7 +64,7 @@ func (in *initProcess) startCommand(req Request, stdout, stderr uintptr) (pid in
 		// The launcher process sets the limit on open files, because in init the limit would also apply to slowfs.
 		l.Files = s.Files
 	}
-	needsSetup := l.Container != nil || l.Files > 0 || in.tracer.mustTrace(req.Verb)
+	needsSetup := l.Container != nil || l.Files > 0 || l.Dir != "" || in.tracer.mustTrace(req.Verb)
 	useLauncher := needsSetup || req.Verb == VerbExec || mayUseDisk(l)
 	if useLauncher {
 		r, w, err := os.Pipe()
@@ -142,7 +142,7 @@ func (in *initProcess) prepareLaunch(req Request) (launchSpec, error) {
 				return launchSpec{}, err
 			}
 		}
-		return launchSpec{Argv: c.Argv, Env: withDefaultEnv(c.Env)}, nil
+		return launchSpec{Argv: c.Argv, Env: withDefaultEnv(c.Env), Dir: c.Dir}, nil
 	}
 	l := launchSpec{Argv: c.Argv, Env: c.Env, Container: s.Container}
 	if req.Verb != VerbStart {

@@ -207,6 +207,7 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	}
 	c.Argv = expandConfig(t.spec.Command, n)
 	c.Init = expandConfig(t.spec.Init, n)
+	c.Dir = expandText(t.spec.WorkDir, n)
 	c.Env = []string{
 		"BROWNOUT_NAME=" + n.Name(), "BROWNOUT_NUMBER=" + strconv.Itoa(n.Index()+1), "BROWNOUT_IP=" + n.IP4().String(),
 		"BROWNOUT_DATA=/data", "BROWNOUT_PEERS=" + strings.Join(peers, " "), "BROWNOUT_GROUP=" + n.GroupName(),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -49,6 +50,10 @@ func Check(p *plan.Program, self int, nodes []NodeInfo) (out []kind.SettingError
 	out = append(out, CheckClientAPI(p)...)
 	checkPlaceholders("command", p.Command...)
 	checkPlaceholders("init", p.Init...)
+	checkPlaceholders("workdir", p.WorkDir)
+	if dir, err := Expand(p.WorkDir, self, nodes); err == nil && dir != "" && !path.IsAbs(dir) {
+		addError("workdir", `write workdir: "{data}"`, "%q is not an absolute path in the node", p.WorkDir)
+	}
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
 		checkPlaceholders("env."+name, p.Env[name])
 	}
