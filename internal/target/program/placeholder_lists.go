@@ -16,6 +16,14 @@ const (
 	argumentsSeparator = "args"
 )
 
+// listWithBraces matches a list whose format has braces of its own, such as {peers {"id": <number>}}.
+const listWithBraces = `\{(?:[a-z][a-z0-9_-]*\.)?(?:peers|others|lines) (?:[^{}]*\{[^{}]*\})+[^{}]*\}`
+
+var leadingListPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^" + listWithBraces) })
+
+// leadingListWithBraces returns the [listWithBraces] with which text begins, or "".
+func leadingListWithBraces(text string) string { return leadingListPattern().FindString(text) }
+
 // formatFieldPattern matches a field such as <ip> in the format of a list placeholder.
 var formatFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<([a-z]+)>`) })
 

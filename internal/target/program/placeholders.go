@@ -43,9 +43,9 @@ var (
 )
 
 // placeholderPattern matches a placeholder such as {name}, {primary.ip} or {peers <ip>:7000}. It also matches a leading
-// $, which marks a shell variable, and doubled braces, which escape a placeholder.
+// $, which marks a shell variable, and doubled braces, which escape a placeholder. It prefers a [listWithBraces].
 var placeholderPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\$?\{?\{(?:[a-z][a-z0-9_-]*\.)?[a-z_]+( [^{}]*)?\}\}?`)
+	return regexp.MustCompile(listWithBraces + `|\$?\{?\{(?:[a-z][a-z0-9_-]*\.)?[a-z_]+( [^{}]*)?\}\}?`)
 })
 
 // Expand replaces the placeholders in text for nodes[self], or for a command that runs outside the nodes if self is -1.
@@ -64,6 +64,13 @@ func Expand(text string, self int, nodes []NodeInfo) (string, error) {
 	out := placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '$' {
 			return m
+		}
+		if leadingListWithBraces(m) != "" {
+			word, format, _ := strings.Cut(m[1:len(m)-1], " ")
+			format, formatErr := Expand(format, self, nodes)
+			list, err := placeholderValue(word, format, self, nodes)
+			failed = cmp.Or(formatErr, err, failed)
+			return list
 		}
 		if strings.HasPrefix(m, "{{") && strings.HasSuffix(m, "}}") {
 			if word, _, _ := strings.Cut(m[2:len(m)-2], " "); isForeignSyntax(word, nodes) {
@@ -193,11 +200,12 @@ func SplitCommand(text string) ([]string, error) {
 	var word []rune
 	begun := false
 	open := rune(0) // open is the opening quote or brace that has not been closed yet, or 0 if there is none.
-	for _, r := range text {
+	listEnd := 0    // the end of the latest list that has braces in its format
+	for i, r := range text {
 		switch {
 		case open == '{':
 			word = append(word, r)
-			if r == '}' {
+			if r == '}' && i+1 >= listEnd {
 				open = 0
 			}
 		case open != 0 && r == open:
@@ -216,6 +224,7 @@ func SplitCommand(text string) ([]string, error) {
 		default:
 			if r == '{' {
 				open = r
+				listEnd = i + len(leadingListWithBraces(text[i:]))
 			}
 			word = append(word, r)
 			begun = true
