@@ -176,3 +176,35 @@ func TestLivePauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
 		awaitHealed(t, m)
 	}
 }
+
+// A schedule may kill a node at the instant at which its pause ends. It then stays stopped until it has exited.
+func TestLivePauseThatEndsInAKillIsMeasured(t *testing.T) {
+	t.Parallel()
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
+	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
+	waitUntil(t, "the three processes", func() bool {
+		pids, _ := c.Nodes()[0].Pids()
+		return len(pids) >= 3
+	})
+	pause := faults.Dose{"length_ns": 500 * ms}
+	m := newMeterWithBaseline(t.Context(), t, bench, "process.pause", site, pause)
+	signalNode := func(signal syscall.Signal) {
+		pids, _ := c.Nodes()[0].Pids()
+		for _, pid := range pids {
+			_ = syscall.Kill(pid, signal)
+		}
+	}
+
+	signalNode(syscall.SIGSTOP)
+	whilePaused, cancel := context.WithTimeout(t.Context(), pause.Duration("length"))
+	defer cancel()
+	const exitTime = 80 * time.Millisecond // how long a large process needs to exit
+	context.AfterFunc(whilePaused, func() { time.AfterFunc(exitTime, func() { signalNode(syscall.SIGKILL) }) })
+	r := measureOnce(whilePaused, t, m, pause)
+
+	// On a busy host, the exit can come too late for the meter.
+	end, _ := whilePaused.Deadline()
+	if gaveUpEarly := time.Since(end) < 2*exitTime; gaveUpEarly && !strings.Contains(r.Why, "paused for") {
+		t.Errorf("the result is %q, want the length of the pause", r.Why)
+	}
+}

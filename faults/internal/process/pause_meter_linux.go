@@ -182,9 +182,25 @@ func (m *pauseMeter) sampleOngoingPause(end time.Time) ongoingPauseSamples {
 	return s
 }
 
+// awaitDueEnd waits briefly for the end of a pause of node i that has reached its length. If the next fault kills the
+// node at that instant, its threads stay blocked until they have exited.
+func (m *pauseMeter) awaitDueEnd(ctx context.Context, i int, end time.Time) {
+	const maxWait = 250 * time.Millisecond
+
+	tolerance, _ := liveness.PauseTolerances(m.Length)
+	for m.Length > 0 && time.Since(end) < maxWait {
+		_, _, lastSeen := m.NodeMonitors[i].State(end)
+		isDue := end.Sub(lastSeen) >= m.Length-tolerance
+		if !isDue || !fault.Sleep(ctx, time.Millisecond) {
+			return
+		}
+	}
+}
+
 // samplePauses samples node i, for a measurement that ended at end.
 func (m *pauseMeter) samplePauses(ctx context.Context, i int, end time.Time) pausedNode {
 	m.NodeMonitors[i].AwaitSignalAfter(ctx, end)
+	m.awaitDueEnd(ctx, i, end)
 	gcStats, err := m.readGCStats(ctx, m.Nodes[i])
 	// If the node was paused until a moment ago, extend the measurement to include that pause.
 	if err == nil && m.Sample(i, m.baselineEnd).LastSeen.Before(end) {
