@@ -21,6 +21,8 @@ const firstWriteSearchRows = 10_000
 type FirstWrite struct {
 	// Refusal is nil if a write was acknowledged and read back in time. Otherwise it is the most frequent error.
 	Refusal *Refusal `json:"refusal,omitempty"`
+	// IsAcknowledged is false if the write was refused, or if the load has no test write.
+	IsAcknowledged bool `json:"acknowledged,omitempty"`
 	// VisibleAtReplicas is true if a read from [Spec.Replicas] returned the same result as a read through the proxy. If
 	// it is false, the proxy may rename keys or use other credentials, so reads from the replicas would wrongly show
 	// lost writes.
@@ -87,6 +89,7 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 			key = catalog.FirstKey
 		}
 	}
+	out.IsAcknowledged = ok
 	if ok {
 		p.testKey = key
 		out.CanaryError = p.enableCanaries(ctx)

@@ -35,6 +35,8 @@ type Spec struct {
 	SkipSomeOps bool `json:"hurry,omitempty"`
 	// Unpaced lets the untimed requests delay the load's, for runs that do not measure latency; see [pacer].
 	Unpaced bool `json:"unpaced,omitempty"`
+	// EnoughCapacity, in operations per second, ends a calibration that has reached it, and shortens any other.
+	EnoughCapacity float64 `json:"enough_capacity,omitempty"`
 	// HasCheckCommands is set if the user's commands inspect the store after the load, so that no canary may remain.
 	HasCheckCommands bool `json:"has_check_commands,omitempty"`
 

@@ -28,10 +28,12 @@ type Opener interface {
 	Open(ctx context.Context, addr string, deadline time.Time) error
 }
 
-// An OnDemandOpener is an [Opener] that connects only when it has a request to send. A server that serves one connection
-// at a time would wait for the request of an unused connection.
+// An OnDemandOpener is an [Opener] that may connect only when it has a request to send. A server that reads from one
+// connection before it accepts the next would wait for ever on an unused connection.
 type OnDemandOpener interface {
-	ConnectsOnDemand()
+	ConnectsOnDemand() bool
+	// Drop closes the connection to a node.
+	Drop(addr string)
 }
 
 // A Preconnector is a [Caller] whose handshakes are expensive. It connects to the candidates during an election.
@@ -221,13 +223,18 @@ func (c *Client) Warm(ctx context.Context) error {
 	if s, ok := c.caller.(Starter); ok && len(addrs) > 0 && !onlyConnects {
 		return s.Start(ctx, addrs[0])
 	}
-	if _, ok := c.caller.(OnDemandOpener); ok {
+	if c.connectsOnDemand() {
 		return nil
 	}
 	for _, addr := range addrs {
 		_ = c.open(ctx, addr, time.Now().Add(warmupStepTimeout))
 	}
 	return nil
+}
+
+func (c *Client) connectsOnDemand() bool {
+	opener, ok := c.caller.(OnDemandOpener)
+	return ok && opener.ConnectsOnDemand()
 }
 
 // Do implements [workload.Client]. It retries for as long as ctx allows, but only while it is certain that no earlier
@@ -343,8 +350,12 @@ func (c *Client) routeAndSend(
 		var err error
 		if !resumed || redirects > 0 {
 			sent = time.Now()
+			isNewAndSilent := c.connectsOnDemand() && !c.opener.IsOpen(addr)
 			err = c.open(ctx, addr, deadline)
 			if vetoErr := workload.BeforeSend(ctx, c.nodeName(addr)); vetoErr != nil {
+				if isNewAndSilent {
+					c.caller.(OnDemandOpener).Drop(addr)
+				}
 				return Attempt{Result: Refused, Err: vetoErr, From: addr}, nil
 			}
 		}

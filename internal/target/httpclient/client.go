@@ -35,7 +35,7 @@ type Client struct {
 func New(dial access.DialFunc) *Client { return &Client{Conns: client.Conns{Connect: dial}} }
 
 // ConnectsOnDemand implements [client.OnDemandOpener].
-func (*Client) ConnectsOnDemand() {}
+func (*Client) ConnectsOnDemand() bool { return true }
 
 // Exchange sends a request once, and returns when the whole response has arrived. It keeps at most maxBody bytes of the
 // body. After an error, sent reports whether any part of the request may have arrived.

@@ -131,7 +131,10 @@ func decodeWrite(planned plan.APIRequest, s step, resp httpclient.Response) resu
 
 // decodeRead extracts the value and the version from the response to a get whose status means success.
 func decodeRead(planned plan.APIRequest, s step, resp httpclient.Response) result {
-	r := result{class: classOK, value: string(resp.Body), version: resp.Header.Get(planned.VersionHeader)}
+	r := result{class: classOK, version: resp.Header.Get(planned.VersionHeader)}
+	// Many handlers print the value as a line. No value of a load ends with a line break.
+	r.value = strings.TrimSuffix(strings.TrimSuffix(string(resp.Body), "\n"), "\r")
+
 	var doc jsonfield.Document
 	if planned.Field+planned.Found+planned.VersionField != "" || planned.VersionFields != nil {
 		var err error

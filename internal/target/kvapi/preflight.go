@@ -23,6 +23,7 @@ const (
 	firstValueNumber = 900_000_000_000
 
 	maxPreflightValueSize = 256
+	shortValueSize        = 32 // of the first write, which shows whether a later one fails for its size
 )
 
 const (
@@ -48,6 +49,9 @@ type preflight struct {
 	onProof      func(node, claim string)
 	learned      *Profile
 
+	isLeaderFirst     bool // see [PrepareOptions.IsLeaderFirst]
+	writesShortValues bool
+
 	node         int // the index of the endpoint in use
 	keys, values int // how many have been used
 	failures     int // of the current proof, apart from outages
@@ -71,7 +75,11 @@ func (p *preflight) run(ctx context.Context) error {
 	proofs := p.proofs()
 	for i, pr := range proofs {
 		for n := range samplesPerProof {
-			if err := p.prove(ctx, pr, i+n == 0); err != nil {
+			isFirst := i+n == 0
+			p.writesShortValues = isFirst
+			if err := p.prove(ctx, pr, isFirst); err != nil && i == 0 && !isFirst {
+				return p.blameValueSize(err)
+			} else if err != nil {
 				return err
 			}
 		}
@@ -84,10 +92,23 @@ func (p *preflight) run(ctx context.Context) error {
 	return nil
 }
 
+// blameValueSize returns the error for a write that failed with the load's values, after one with a short value passed.
+func (p *preflight) blameValueSize(err error) error {
+	failure, isRefuted := errors.AsType[*SetupError](err)
+	size := min(p.load.ValueSize, maxPreflightValueSize)
+	if !isRefuted || size <= shortValueSize || p.values == 0 {
+		return err
+	}
+	return &SetupError{
+		What:   fmt.Sprintf("%s; the value had %d bytes, and a short one had worked", failure.What, size),
+		Remedy: fmt.Sprintf("if the store limits its values, write workload: {value: %dB}", shortValueSize),
+	}
+}
+
 // prove repeats a proof on one node after another until it passes. The first proof also waits for the store to start,
 // since a starting store may reply with anything.
 func (p *preflight) prove(ctx context.Context, pr proof, isFirst bool) error {
-	var refuted, unserved error
+	var refuted, unserved, ofLeader error
 	p.failures = 0
 	for began := time.Now(); ; p.node = (p.node + 1) % len(p.endpoints) {
 		err := p.attempt(ctx, pr)
@@ -98,6 +119,9 @@ func (p *preflight) prove(ctx context.Context, pr proof, isFirst bool) error {
 			return err
 		}
 
+		if p.isLeaderFirst && p.node == 0 {
+			ofLeader = cmp.Or(ofLeader, err)
+		}
 		if isOutage(p.last) {
 			unserved = err
 		} else {
@@ -110,7 +134,7 @@ func (p *preflight) prove(ctx context.Context, pr proof, isFirst bool) error {
 		case isLate && isFirst && refuted == nil:
 			return &UnavailableError{p.startTimeout, p.last.err}
 		case isLate, !isFirst && p.failures >= maxProofFailures*len(p.endpoints):
-			return cmp.Or(refuted, unserved)
+			return cmp.Or(ofLeader, refuted, unserved) // A follower may refuse any request.
 		}
 		pause(ctx, prepareInterval)
 	}
@@ -200,6 +224,9 @@ func (p *preflight) awaitValue(ctx context.Context, key, value string) result {
 func (p *preflight) newValue() string {
 	p.values++
 	padding := history.Padding{Size: min(p.load.ValueSize, maxPreflightValueSize), Compression: p.load.Compression}
+	if p.writesShortValues {
+		padding.Size = min(padding.Size, shortValueSize)
+	}
 	return padding.Pad(fmt.Sprint("v", firstValueNumber+p.values))
 }
 

@@ -47,6 +47,7 @@ func TestPreflightNamesTheFieldToCorrect(t *testing.T) {
 		{"", etagAPI, allKinds, ""},
 		{"", s3API, allKinds, ""},
 		{"cache", etagAPI, allKinds, ""},
+		{"line", etagAPI, allKinds, ""},
 		{"lag", etagAPI, allKinds, ""},
 		{"cache lag follower", etagAPI, allKinds, ""},
 		{"empty", etagAPI, "get", "get.absent: if this reply means absent, write absent: {empty: true}"},
@@ -188,4 +189,24 @@ func TestEveryMismatchSendsAnOutdatedVersion(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPreflightReportsTheLeadersLimitOnValues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newFakeStore("large leader")
+		store.override = func(r *http.Request) reply {
+			switch {
+			case r.Host != "n1:80":
+				return reply{status: http.StatusBadRequest, body: "not the leader"}
+			case r.ContentLength > 100:
+				return reply{status: http.StatusInternalServerError, body: "too long"}
+			}
+			return reply{}
+		}
+
+		_, err := store.prepare(t, etagAPI, "get put")
+		if got := fmt.Sprint(err); !strings.Contains(got, "too long") || !strings.Contains(got, "{value: 32B}") {
+			t.Errorf("got %v; want the leader's reply, and a smaller value", err)
+		}
+	})
 }

@@ -44,6 +44,7 @@ func (e *UnavailableError) Error() string {
 // PrepareOptions are the options of [Prepare].
 type PrepareOptions struct {
 	SkipPreflight bool                     // for clients whose operations no check reads
+	IsLeaderFirst bool                     // whether the first endpoint is that of the leader
 	OnProof       func(node, claim string) // if set, it is called for each test that the preflight passes
 }
 
@@ -69,8 +70,13 @@ func Prepare(ctx context.Context, to workload.Cluster, p *plan.Plan, opt Prepare
 	}
 
 	tests := &preflight{
-		caller: c, load: p.Load, endpoints: to.Endpoints, learned: profile, onProof: opt.OnProof,
-		startTimeout: cmp.Or(p.Target.StartTimeout, defaultStartTimeout),
+		caller:        c,
+		load:          p.Load,
+		endpoints:     to.Endpoints,
+		isLeaderFirst: opt.IsLeaderFirst,
+		learned:       profile,
+		onProof:       opt.OnProof,
+		startTimeout:  cmp.Or(p.Target.StartTimeout, defaultStartTimeout),
 	}
 	err = tests.run(ctx)
 	return profile, cmp.Or(context.Cause(ctx), err)

@@ -64,7 +64,11 @@ func (s *fakeStore) prepare(t *testing.T, api plan.ClientAPI, kinds string) (wor
 		load.Mix = append(load.Mix, plan.Share{Kind: kind})
 	}
 
-	profile, err := Prepare(t.Context(), to, &plan.Plan{Load: load}, PrepareOptions{})
+	if s.has("large") {
+		load.ValueSize = 1024
+	}
+
+	profile, err := Prepare(t.Context(), to, &plan.Plan{Load: load}, PrepareOptions{IsLeaderFirst: s.has("leader")})
 	to.Options = profile.AddTo(to.Options)
 	return to, err
 }
@@ -126,6 +130,8 @@ func (s *fakeStore) read(key string) reply {
 		return reply{status: 200, body: fmt.Sprintf(`{%q: %q, "hash": %s, "n": %d}`, key, o.value, hash, o.writes)}
 	case !found && !s.has("empty"), s.has("lag") && time.Since(o.createdAt) < 700*time.Millisecond:
 		return reply{status: 404}
+	case s.has("line"):
+		return reply{200, o.value + "\r\n", s.etag(o)}
 	case s.has("weak"):
 		return reply{200, o.value, "W/" + s.etag(o)}
 	default:

@@ -108,6 +108,15 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return c.conns.Open(ctx, addr, deadline)
 }
 
+// ConnectsOnDemand implements [client.OnDemandOpener]. Redis itself tolerates a silent connection, and one with a login
+// or with TLS is not silent.
+func (c *caller) ConnectsOnDemand() bool {
+	return c.to.Options[client.OptionThirdParty] != "" && !c.to.Access.HasLogin() && !c.to.Access.HasTLS()
+}
+
+// Drop implements [client.OnDemandOpener].
+func (c *caller) Drop(addr string) { c.conns.Drop(addr) }
+
 // Spreads implements [client.ReplicaRouter]. It reports whether req is a read from a replica, or has a key whose slot
 // has moved.
 func (c *caller) Spreads(req history.Request) bool {
@@ -280,6 +289,11 @@ func (c *caller) failedAttempt(
 		return client.ConnectionLimitAttempt(err)
 	}
 	a.Result, a.To = classifyError(r.Text)
+	a.Err = markMissingCommand(err, r.Text)
+	if !req.Kind.IsRead() && c.to.Options[client.OptionThirdParty] != "" && isForeignClusterDown(r.Text) {
+		a.Result = client.OutcomeUnknown
+		a.Broken = true // The next request must look for the leader again.
+	}
 	if req.Kind == history.CAS && isUnknownCommand(r.Text) {
 		a.Err = errors.New("compare-and-set is not possible: the server does not support EVAL; remove cas " +
 			"from workload.mix")

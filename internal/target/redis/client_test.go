@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/target/client"
 	"brownout/internal/target/resp"
 	"brownout/internal/workload"
 )
@@ -247,5 +248,38 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 	}
 	if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Node != "n2" {
 		t.Errorf("a write after it: %+v", rep)
+	}
+}
+
+func TestOnlyTheClusterDownOfRedisItselfMeansNotApplied(t *testing.T) {
+	thirdParty := workload.Cluster{Options: map[string]string{client.OptionThirdParty: "true"}}
+	for answer, want := range map[string]history.Outcome{
+		"-CLUSTERDOWN The cluster is down":                  history.Fail,
+		"-CLUSTERDOWN leadership lost while committing log": history.Unknown,
+	} {
+		f := newFakeServer(t, map[string]string{"SET": answer})
+		f.mu.Lock()
+		f.refuseAfter = 2
+		f.mu.Unlock()
+
+		if reply := doWithTimeout(t, dial(t, thirdParty, f.addr()), time.Minute, putRequest); reply.Outcome != want {
+			t.Errorf("%q: outcome %s, want %s", answer, reply.Outcome, want)
+		}
+	}
+}
+
+func TestAThirdPartyServerGetsNoSilentConnection(t *testing.T) {
+	for thirdParty, wantDials := range map[string]int{"true": 0, "": 1} {
+		f := newFakeServer(t, nil)
+		dials := 0
+		to := workload.Cluster{Options: map[string]string{client.OptionThirdParty: thirdParty}}
+		to.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			dials++
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		}
+
+		if err := dial(t, to, f.addr()).(workload.Warmer).Warm(t.Context()); err != nil || dials != wantDials {
+			t.Errorf("third party %q: %d connections before the first request, want %d: %v", thirdParty, dials, wantDials, err)
+		}
 	}
 }

@@ -1,10 +1,13 @@
 package redis
 
 import (
+	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
 	"brownout/internal/target/client"
+	"brownout/internal/workload"
 )
 
 // errorResults maps the first word of an error reply to the result of the operation. Redis returns all of these errors
@@ -34,6 +37,15 @@ var errorResults = map[string]client.Result{
 var refusalPrefixes = []string{
 	"ERR unknown command", "ERR wrong number of arguments", "ERR syntax error", "ERR Protocol error",
 	"ERR string exceeds maximum allowed size", "ERR operation not permitted",
+}
+
+// clusterDownPattern matches the CLUSTERDOWN errors of Redis itself. A Raft store with its protocol also sends that
+// word if it loses its leadership during a commit, which may still succeed.
+var clusterDownPattern = regexp.MustCompile(`^CLUSTERDOWN (The cluster is down|Hash slot not served)`)
+
+// isForeignClusterDown reports whether an error reply is a CLUSTERDOWN that leaves the outcome of a write open.
+func isForeignClusterDown(text string) bool {
+	return strings.HasPrefix(text, "CLUSTERDOWN") && !clusterDownPattern.MatchString(text)
 }
 
 // classifyError returns the result of an operation that got the error reply text. For a redirect, it also returns the
@@ -68,4 +80,18 @@ func classifyError(text string) (result client.Result, to string) {
 // isUnknownCommand reports whether an error reply means that the server does not implement the command.
 func isUnknownCommand(text string) bool {
 	return strings.HasPrefix(strings.ToLower(text), "err unknown command")
+}
+
+// ErrNoSuchCommand matches the error for a command that a server does not implement.
+var ErrNoSuchCommand = errors.New("the server has no such command")
+
+// missingCommandPattern matches how Redis, and other servers with its protocol, refuse a command that they lack.
+var missingCommandPattern = regexp.MustCompile(`(?i)(unknown|unsupported|invalid) command|not (supported|implemented)`)
+
+// markMissingCommand returns err, which also matches [ErrNoSuchCommand] if the error reply text says so.
+func markMissingCommand(err error, text string) error {
+	if missingCommandPattern.MatchString(text) {
+		return workload.MarkError(err, ErrNoSuchCommand)
+	}
+	return err
 }

@@ -43,6 +43,9 @@ func (p *Probe) isSentinel(ctx context.Context, n *cluster.Node, port int) bool 
 
 // positionFromInfo records n's reply to INFO replication, and returns n's position.
 func (p *Probe) positionFromInfo(n *cluster.Node, reply resp.Reply, singlePrimary bool) (uint64, cluster.Replication) {
+	if reply.Kind == '-' && missingCommandPattern.MatchString(reply.Text) {
+		return 0, cluster.Replication{} // The server only speaks the protocol of Redis.
+	}
 	if reply.Kind == '-' {
 		return 0, cluster.Replication{Problem: fmt.Sprintf("INFO failed: %.100s", reply.Text)}
 	}

@@ -102,7 +102,7 @@ func (p *Probe) closeIdle(addr string) {
 
 // Role queries the role of any server that speaks the Redis protocol. role is "master", "replica of HOST", or "" if the
 // server reports no role to this user. If clustered is true, the node is part of a Redis Cluster; use
-// [Probe.ClusterStatus] instead.
+// [Probe.ClusterStatus] instead. If the server has no command ROLE, the error is [ErrNoSuchCommand].
 func (p *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role string, clustered bool, err error) {
 	p.mu.Lock()
 	clustered, known := p.clustered[n.Name()]
@@ -115,6 +115,8 @@ func (p *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	}
 	r, err := p.query(ctx, n, port, []string{"ROLE"})
 	switch l := r[0].List; {
+	case r[0].Kind == '-' && missingCommandPattern.MatchString(r[0].Text):
+		return "", false, ErrNoSuchCommand
 	case r[0].Kind == '-':
 		return "", false, nil
 	case err != nil || len(l) < 2:
