@@ -74,7 +74,6 @@ func TestValueInTheNotationOfAnotherToolGetsOneErrorWithTheCorrectedEntry(t *tes
 		{"gc.pause: {on: n1, duration: 9ms, period: 1s}", "gc.pause: {on: n1, length: 9ms, every: 1s}"},
 		{"gc.pause: {on: n1, length: 9ms, frequency: 1s}", "gc.pause: {on: n1, length: 9ms, every: 1s}"},
 		{"process.kill: node2", "process.kill: {on: n2}"},
-		{"process.kill: {mode: one}", "process.kill: {on: one follower}"},
 		{"process.kill: {on: n1, signal: SIGTERM}", "process.term: {on: n1}"},
 		{"net.partition: random-halves", `net.partition: {split: "minority | majority"}`},
 		{"net.delay: {from: n1, add: 9ms 2ms}", `net.delay: {from: n1, add: "9ms ± 2ms"}`},

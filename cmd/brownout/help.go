@@ -112,7 +112,8 @@ func newHelpCommand() *cobra.Command {
 		Use:   "help [COMMAND | FAULT | ACTION | FIELD | all | faults | scenario]",
 		Short: "Describe a command, a fault, an action or a scenario field",
 		Example: "  brownout help run\n  brownout help all\n  brownout help faults\n  brownout help disk.delay\n" +
-			"  brownout help leader.move\n  brownout help expect\n  brownout help target.leader",
+			"  brownout help leader.move\n  brownout help expect\n  brownout help target.leader\n" +
+			"  brownout help selectors",
 		ValidArgsFunction: func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 			return helpTopics(cmd.Root()), cobra.ShellCompDirectiveNoFileComp
 		},
@@ -121,7 +122,7 @@ func newHelpCommand() *cobra.Command {
 }
 
 func helpTopics(root *cobra.Command) []string {
-	topics := append(usage.CommandNames(root), "all", "faults", usage.ScenarioTopic)
+	topics := append(usage.CommandNames(root), "all", "faults", usage.ScenarioTopic, usage.SelectorsTopic)
 	for _, k := range plan.Kinds {
 		topics = append(topics, k.Name)
 	}
@@ -150,6 +151,10 @@ func showHelp(root *cobra.Command, args []string) error {
 		err := cmd.Help()
 		usage.PrintFieldPointer(console.Stdout, strings.Join(args, "."))
 		return err
+	}
+	if topic == usage.SelectorsTopic {
+		usage.PrintSelectorHelp(console.Stdout)
+		return nil
 	}
 	if topic == "all" {
 		root.InitDefaultHelpFlag()

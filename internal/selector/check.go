@@ -1,6 +1,7 @@
 package selector
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -34,6 +35,8 @@ type Error struct {
 	Hint string // a suggested correction; may be empty
 
 	Suggestion nearest.Suggestion // the valid names, similar to the invalid one, that Hint proposes; may be empty
+	// NeedsLeader is set if the selector names a role, but the cluster has no known leader.
+	NeedsLeader bool
 }
 
 func (e *Error) Error() string { return e.Msg }
@@ -100,8 +103,8 @@ func (w Word) check(in Cluster, known []string) error {
 		return errorf("%q is not a shard, key or group of replicas", w.Of).
 			withHint("groups: %s", strings.Join(qualifiers, ", "))
 	case w.Kind == Role && scope != nil && !scope.HasLeader():
-		return errorf("%s: brownout cannot determine this program's leader", w.Text).
-			withHint("select nodes by name, such as %s, or set target.leader", scope.Example(0))
+		err := &Error{Msg: w.Text + ": brownout cannot determine this program's leader", NeedsLeader: true}
+		return err.withHint("select nodes by name, such as %s, or set target.leader", scope.Example(0))
 	case w.Kind == Role && w.hasGroupScope():
 		// The leader of a group's nodes may be in another group of the same replica set.
 		scope = in.Nodes.InSet(scope[0].Set)
@@ -135,9 +138,6 @@ func (c Cluster) misplacedTermError(term string) error {
 		withHint("name the nodes, or write split: \"%s | others\"", c.Nodes.Example(0))
 }
 
-// numberedFollowerPattern matches misspellings of a term such as "follower 2".
-var numberedFollowerPattern = regexp.MustCompile(`^follower[-_]?([1-9][0-9]?)$`)
-
 // unknownTermError returns the error for an unrecognized selector term. Its hint suggests only terms that are valid in
 // this cluster.
 func (c Cluster) unknownTermError(w Word, known []string) error {
@@ -150,16 +150,10 @@ func (c Cluster) unknownTermError(w Word, known []string) error {
 			terms = append(terms, label)
 		}
 	}
-	similar := nearest.Suggest(w.Text, slices.Concat(terms, names))
-	hint := similar.Hint()
-	if m := numberedFollowerPattern.FindStringSubmatch(w.Text); m != nil && slices.Contains(terms, Follower) {
-		similar = nearest.Suggest(Follower+m[1], []string{Follower + " " + m[1]})
-		hint = similar.Hint()
-	}
-	if hint == "" {
-		hint = fmt.Sprintf("want %s or one of %s", c.Nodes.Hint(), strings.Join(terms, ", "))
-	}
-	return &Error{fmt.Sprintf("unknown selector %q", w.Text), hint, similar}
+
+	similar := nearest.Suggestion{Wrong: w.Text, Replacements: equivalentsOf(w.Text, slices.Concat(terms, names))}
+	hint := cmp.Or(similar.Hint(), fmt.Sprintf("want %s or one of %s", c.Nodes.Hint(), strings.Join(terms, ", ")))
+	return &Error{Msg: fmt.Sprintf("unknown selector %q", w.Text), Hint: hint, Suggestion: similar}
 }
 
 // groupAndSetNames returns the names of the declared node groups and of the replica sets, sorted.

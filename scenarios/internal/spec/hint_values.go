@@ -31,10 +31,6 @@ var valueRewrites = sync.OnceValue(func() []valueRewrite {
 		{errno, re(`^28$`), "ENOSPC", ""},
 		{errno, re(`^30$`), "EROFS", ""},
 		{nodeFields, re(`(?i)\b(?:node|server|host)[-_ ]?(\d+)\b`), "n$1", ""},
-		{
-			nodeFields, re(`(?i)^(?:one|any|random)(?:[-_ ]node)?$`), "one follower",
-			"one follower is chosen at random; write leader or minority to include the leader",
-		},
 		{[]string{"split"}, re(`(?i)^(?:partition[-_ ])?(?:random[-_ ])?halves$`), "minority | majority", ""},
 		{timeFields, re(`^(\d+):(\d\d):(\d\d)$`), "${1}h${2}m${3}s", ""},
 		{[]string{"at"}, re(`(?i)^(?:start|beginning|now|immediately)$`), "0s", ""},
