@@ -130,6 +130,11 @@ func (g ReplicaGroup) Views() string {
 	if rivals := g.Rivals(); rivals != nil {
 		return run.DescribeCompetingLeaders(rivals)
 	}
+	differs := func(s Status) bool { return s.Unmatched == "" || s.Unmatched != g.Statuses[0].Unmatched }
+	if len(g.Statuses) > 1 && !slices.ContainsFunc(g.Statuses, differs) {
+		return "on every node, " + g.Statuses[0].Unmatched
+	}
+
 	var views []string
 	for _, s := range g.Statuses {
 		view := s.Node + " follows " + cmp.Or(s.Leader, "no node")

@@ -264,6 +264,9 @@ type Program struct {
 	Container *Container `json:"container,omitempty"`
 }
 
+// StaleReads is the value of the guarantee consistency with which a read may return an older value.
+const StaleReads = "stale_reads"
+
 // A Question is a query that determines whether a node is ready or which node is the leader. At most one of HTTP,
 // Command, TCP, Log and Node is set.
 type Question struct {
@@ -273,8 +276,11 @@ type Question struct {
 	Command []string `json:"command,omitempty"`
 	Match   string   `json:"match,omitempty"` // regular expression for the response; its first group is the result
 	TCP     int      `json:"tcp,omitempty"`   // for readiness: a port that must accept connections
-	Log     string   `json:"log,omitempty"`   // for readiness: a regular expression for a line of the process's output
+	Log     string   `json:"log,omitempty"`   // a regular expression for a line of the process's output
 	Node    string   `json:"node,omitempty"`  // for a leader query: the nodes or groups that are always the primaries
+	// Term locates the term in the response to a leader query, or in its log line. It is a regular expression if it has
+	// a parenthesis, and otherwise the path of a JSON field.
+	Term string `json:"term,omitempty"`
 
 	Timeout time.Duration `json:"timeout_ns,omitempty"` // the timeout of one execution of Command; 0 means the default
 	// Interval is the time between two attempts of the query. If it is 0, the interval adapts to how long an attempt

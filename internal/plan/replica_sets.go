@@ -81,10 +81,57 @@ func (t Target) inferLeadership(g Group, nodes Layout) selector.Leadership {
 	switch {
 	case p == nil:
 		return selector.OneLeader
-	case !p.Leader.Asked() && !ProtocolOf(p.Client...).Roles:
+	case !p.Leader.Asked() && !ProtocolOf(p.Client...).Roles && !p.FindsLeaderByWrites():
 		return selector.NoLeader
 	case len(t.FixedLeaders(g, nodes)) > 1:
 		return selector.ManyLeaders
 	}
 	return cmp.Or(p.Leaders, selector.OneLeader)
+}
+
+// FindsLeaderByWrites reports whether the program has one leader, which only shows in that it accepts writes.
+func (p *Program) FindsLeaderByWrites() bool {
+	return p.Leaders == selector.OneLeader && !p.Leader.Asked() && p.HasOwnKeyValueClient()
+}
+
+// HasOwnKeyValueClient reports whether the scenario describes how to write a key, by requests or by a client program.
+func (p *Program) HasOwnKeyValueClient() bool {
+	if p.API != nil {
+		return p.API.HTTP != nil
+	}
+	return len(p.Client) > 0 && ProtocolOf(p.Client...).Name == ""
+}
+
+// ReplicaProgram returns the program of the first replica, or nil if that runs a built-in store.
+func (t Target) ReplicaProgram() *Program {
+	for _, g := range t.NodeGroups() {
+		if g.Serves {
+			return t.Of(g).Program
+		}
+	}
+	return nil
+}
+
+// HasOwnKeyValueCluster reports whether brownout's clients send key-value operations to a user's program with enough
+// replicas to survive the loss of one.
+func (p *Plan) HasOwnKeyValueCluster() bool {
+	const minReplicas = 3
+	program := p.Target.ReplicaProgram()
+	isKeyValueLoad := p.Load.Source().Keyed && p.Load.Kind == ""
+	return isKeyValueLoad && program != nil && len(program.Client) > 0 && p.Target.Nodes >= minReplicas
+}
+
+// SelectsRoles reports whether a fault selects its nodes by a role, such as leader.
+func (p *Plan) SelectsRoles() bool {
+	layout := p.Layout()
+	isRole := func(w selector.Word) bool { return w.Kind == selector.Role && layout.Named(w.Text) == nil }
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return slices.ContainsFunc(f.SelectorWords(), isRole) })
+}
+
+// SelectorWords returns the parsed words of all of the fault's selectors.
+func (f Fault) SelectorWords() (out []selector.Word) {
+	for _, words := range []string{f.On, f.From, f.To, f.Split} {
+		out = append(out, selector.ParseSplit(words).Words()...)
+	}
+	return append(out, f.Params.PartitionTerms()...)
 }

@@ -13,5 +13,8 @@ const ClientStep = "client"
 // probe expects.
 const ProbeStep = "probe"
 
+// LeaderStep is the Kind of a [StepFailed] event if the scenario gives no way to tell the leader from its followers.
+const LeaderStep = "leader"
+
 // NonReplica records that Node is part of the scenario but is not a replica of the store. It also sets Group.
 const NonReplica EventType = "node.non_replica"

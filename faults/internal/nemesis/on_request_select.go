@@ -58,7 +58,7 @@ func (n *Nemesis) statusesFor(ctx context.Context, l *faultRun) []cluster.Status
 }
 
 func selectsLeader(f plan.Fault) bool {
-	return slices.ContainsFunc(selectorWords(f), func(w selector.Word) bool {
+	return slices.ContainsFunc(f.SelectorWords(), func(w selector.Word) bool {
 		return w.Name == selector.Leader || w.Name == selector.Leaders
 	})
 }

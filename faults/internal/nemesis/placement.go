@@ -290,17 +290,9 @@ func describeSelectors(f plan.Fault) string {
 
 // dependsOnRoles reports whether the fault's selectors may select other nodes when roles move.
 func dependsOnRoles(f plan.Fault) bool {
-	return slices.ContainsFunc(selectorWords(f), func(w selector.Word) bool {
+	return slices.ContainsFunc(f.SelectorWords(), func(w selector.Word) bool {
 		return w.Text != "" && w.Kind != selector.Node && w.Kind != selector.Fixed
 	})
-}
-
-// selectorWords returns the parsed words of all of the fault's selectors.
-func selectorWords(f plan.Fault) (out []selector.Word) {
-	for _, words := range []string{f.On, f.From, f.To, f.Split} {
-		out = append(out, selector.ParseSplit(words).Words()...)
-	}
-	return append(out, f.Params.PartitionTerms()...)
 }
 
 // A roleHolder is a node with the role that it had in a shard when a fault selected it. term is the highest term of the
@@ -313,7 +305,7 @@ type roleHolder struct {
 
 // roleShards returns the shards whose roles a fault's selectors name.
 func roleShards(f plan.Fault) (shards []int) {
-	for _, w := range selectorWords(f) {
+	for _, w := range f.SelectorWords() {
 		// w.Shard is -1 for a role in a group of nodes, and such a role uses shard 0.
 		if shard := max(w.Shard, 0); w.Kind == selector.Role && !slices.Contains(shards, shard) {
 			shards = append(shards, shard)

@@ -91,7 +91,7 @@ func describeProgram(p *plan.Program, replica bool) string {
 			withLabel("leaders: ", string(p.Leaders)), withLabel("position: ", describePosition(p.Position)))
 	}
 	return joinNonEmpty("; ", labelIfNonZero("port ", int64(p.Port), func(v int64) string { return fmt.Sprint(v) }),
-		withLabel("ready: ", describeQuery(p.Ready)), leader,
+		withLabel("workdir ", p.WorkDir), withLabel("ready: ", describeQuery(p.Ready)), leader,
 		labelIfNonZero("/tmp ", p.TmpBytes, quantity.Size), labelIfNonZero("/dev/shm ", p.ShmBytes, quantity.Size))
 }
 
@@ -108,7 +108,7 @@ func describeQuery(q plan.Question) string {
 	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), QuoteCommand(q.Command...),
 		withLabel("log line ", q.Log),
 		labelIfNonZero("TCP port ", int64(q.TCP), func(v int64) string { return fmt.Sprint(v) }),
-		withLabel("field ", q.Field), withLabel("match ", q.Match))
+		withLabel("field ", q.Field), withLabel("match ", q.Match), withLabel("term ", q.Term))
 }
 
 // printPlanSetup prints the nodes' init commands and the setup steps.

@@ -31,6 +31,9 @@ const OutcomeAbort history.Outcome = "abort"
 // argvOption holds a client program's command, as JSON.
 const argvOption = "argv"
 
+// quietOption discards a client program's standard error, of which only the end is kept for error messages.
+const quietOption = "quiet"
+
 // A request is one line that the client program reads from its standard input.
 type request struct {
 	Op        history.Kind `json:"op"` // one of the operations in catalog.Workloads
@@ -69,6 +72,10 @@ func NewDialer() *client.Dialer {
 			}
 			l := &execClient{argv: argv, endpoints: to.Endpoints, nodes: to.Nodes, launch: to.Start}
 			l.isolation = to.Settings[catalog.Isolation]
+			l.log = os.Stderr
+			if to.Options[quietOption] != "" {
+				l.log = io.Discard
+			}
 			l.currentAddr = to.CurrentAddr
 			if l.launch == nil {
 				l.launch = (*exec.Cmd).Start
@@ -94,6 +101,7 @@ type execClient struct {
 	nodes          func() []workload.Node
 	currentAddr    func(addr string) string // returns a node's current address; see [workload.Cluster.CurrentAddr]
 	launch         func(*exec.Cmd) error
+	log            io.Writer // receives the program's standard error
 	cmd            *exec.Cmd // nil while the program is not running
 	stdin          io.WriteCloser
 	replies        chan []byte // the lines of standard output; closed at EOF
@@ -115,7 +123,7 @@ func (c *execClient) start() error {
 	nodes, _ := json.Marshal(c.nodes()) // These values cannot fail to encode.
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
 		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
-	c.stderr = &stderrTail{log: secret.NewWriter(os.Stderr)}
+	c.stderr = &stderrTail{log: secret.NewWriter(c.log)}
 	cmd.Stderr = c.stderr
 	killOnExit(cmd)
 	in, err := cmd.StdinPipe()

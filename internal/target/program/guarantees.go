@@ -62,7 +62,7 @@ func workloadClaim(declared map[string]string, workload string) *run.Claim {
 }
 
 // AllowsStaleReads reports whether the scenario declares that a read of p may return an old value.
-func AllowsStaleReads(p *plan.Program) bool { return p.Guarantees["consistency"] == "stale_reads" }
+func AllowsStaleReads(p *plan.Program) bool { return p.Guarantees["consistency"] == plan.StaleReads }
 
 // IsLinearizable reports whether the scenario declares that each read of p returns the latest write.
 func IsLinearizable(p *plan.Program) bool { return p.Guarantees["consistency"] == "linearizable" }

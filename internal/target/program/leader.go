@@ -16,6 +16,9 @@ import (
 // leaderWords are the responses with which a node reports that it is the leader.
 var leaderWords = []string{"leader", "master", "primary", "leading", "active", "true", "t", "yes"}
 
+// LeaderExamples shows the usual forms of target.leader, for a remedy.
+const LeaderExamples = `leader: {log: "became leader"} or leader: {http: ":8080/status", field: state}`
+
 // parseRole interprets the response of nodes[self] to the leader probe. The response is a role, or the leader's name,
 // number or address.
 func parseRole(answer string, self int, nodes []NodeInfo) (role, leader string) {

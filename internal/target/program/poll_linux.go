@@ -94,10 +94,7 @@ func (ps *prober) stateOf(n *cluster.Node, probe string) *probeState {
 	if ps.states == nil {
 		ps.states = map[probeKey]*probeState{}
 	}
-	ps.states[key] = &probeState{
-		node: n, process: process, firstProbedAt: time.Now(),
-		logScan: logScan{offsets: [2]int64{process.stderrOffset, process.stdoutOffset}},
-	}
+	ps.states[key] = &probeState{node: n, process: process, firstProbedAt: time.Now(), logScan: newLogScan(process)}
 	return ps.states[key]
 }
 

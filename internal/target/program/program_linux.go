@@ -46,6 +46,11 @@ type Target struct {
 	upstreams        sync.Map    // for each Redis node, the node that it last replicated; a primary names itself
 	prober           prober
 
+	// leaderLogs and leaderWrites find the leader of a whole replica set; see [firstProgramOf].
+	leaderLogs     leaderLogs
+	leaderWrites   leaderWrites
+	usesTestWrites atomic.Bool
+
 	wasHealthy sync.Map // the names of the nodes whose scheduled health check has passed
 }
 
@@ -214,6 +219,9 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	}
 	if t.path != "" {
 		c.Env = append(c.Env, "PATH="+expandText(t.path, n))
+	}
+	if _, isSet := t.spec.Env["PYTHONUNBUFFERED"]; t.spec.Leader.Log != "" && !isSet {
+		c.Env = append(c.Env, "PYTHONUNBUFFERED=1") // Python would keep the leader's line in a buffer.
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.spec.Env)) {
 		if name != "PATH" {

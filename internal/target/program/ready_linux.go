@@ -1,21 +1,15 @@
 package program
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math"
-	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/target/inside"
 )
@@ -129,50 +123,4 @@ func (t *Target) searchLog(n *cluster.Node, expr string) ([]byte, error) {
 	t.prober.mu.Lock()
 	defer t.prober.mu.Unlock()
 	return t.prober.stateOf(n, readyProbe).logScan.search(n.Dir(), expr)
-}
-
-// A logScan searches stderr.log and stdout.log, and reads each line once.
-type logScan struct {
-	// offsets holds how many bytes of stderr.log and stdout.log have been read.
-	offsets     [2]int64
-	matchedLine []byte
-	nearestLine string // the line most similar to the expression, for the error message
-}
-
-// maxScanBytes limits one read of a log, and therefore also the length of a line.
-const maxScanBytes = 1 << 20
-
-func (s *logScan) search(dir, expr string) ([]byte, error) {
-	if s.matchedLine != nil {
-		return s.matchedLine, nil
-	}
-	re, err := regexp.Compile(secret.MatchMaskedToo(expr))
-	if err != nil {
-		return nil, err
-	}
-	for i, name := range []string{"stderr.log", "stdout.log"} {
-		f, err := os.Open(filepath.Join(dir, name))
-		if err != nil {
-			return nil, err
-		}
-		text, err := io.ReadAll(io.NewSectionReader(f, s.offsets[i], maxScanBytes))
-		if err := errors.Join(err, f.Close()); err != nil {
-			return nil, err
-		}
-		for line := range bytes.Lines(text) {
-			if re.Match(bytes.TrimRight(line, "\r\n")) {
-				s.matchedLine = bytes.Clone(line)
-				return s.matchedLine, nil
-			}
-			if line[len(line)-1] == '\n' || len(line) == maxScanBytes {
-				s.offsets[i] += int64(len(line))
-			}
-		}
-		s.nearestLine = nearestLine(s.nearestLine+"\n"+string(text), expr)
-	}
-	if s.nearestLine != "" {
-		return nil, fmt.Errorf("no line of its output matches ready.log %s (the nearest is %.200q)", expr,
-			s.nearestLine)
-	}
-	return nil, fmt.Errorf("no line of its output matches ready.log %s", expr)
 }

@@ -33,6 +33,10 @@ func (t *Target) redisStatus(
 	case clustered:
 		a.Request = "CLUSTER NODES"
 		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.spec.Port)
+	case errors.Is(err, redis.ErrNoSuchCommand):
+		if len(n.Replicas()) > 1 && t.spec.Leaders != cluster.ManyLeaders {
+			return t.writeStatus(ctx, n, a)
+		}
 	case text != "":
 		st.Role, st.Leader = parseRole(text, slices.Index(n.All(), n), NodeInfos(n))
 		t.upstreams.Store(n.Name(), st.Leader)

@@ -2,6 +2,7 @@ package program
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 	"brownout/internal/target/inside"
 	"brownout/internal/workload"
 )
@@ -62,6 +64,10 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 		a.Request = strings.Join(ExpandArgsForNode(q.Command, n), " ")
 		response = s.out
 		a.Err = s.err
+	case q.Log != "":
+		st, response = t.logStatus(n, &a)
+	case t.spec.FindsLeaderByWrites() || t.usesTestWrites.Load():
+		st, response = t.writeStatus(ctx, n, &a)
 	case t.etcd != nil:
 		a.Request = "etcd's status call"
 		st, a.Err = t.etcd.Status(ctx, n)
@@ -116,7 +122,26 @@ func interpretLeaderProbe(st *cluster.Status, q plan.Question, response []byte, 
 	if st.Unmatched != "" {
 		st.RoleAnswer = secret.Mask(strings.TrimSpace(answer))
 	}
+	if q.Term == "" {
+		return nil
+	}
+
+	// A node that has seen no election yet may leave out its term.
+	if st.Term, err = extractTerm(response, q.Term); err != nil && st.Role == cluster.RoleLeader {
+		return &cluster.MismatchError{Text: err.Error()}
+	}
 	return nil
+}
+
+// statusUnder returns n's status in a replica set whose leader is known, or which has none if leader is "".
+func statusUnder(leader string, n *cluster.Node) cluster.Status {
+	st := cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, Leader: leader}
+	st.RoleOnly = leader == ""
+	st.ProbedLife = n.Lives()
+	if leader == n.Name() {
+		st.Role = cluster.RoleLeader
+	}
+	return st
 }
 
 // answersAsFollower reports whether a follower in n's group has answered the leader probe with a success. One of the
@@ -136,6 +161,10 @@ func programOf(n *cluster.Node) *Target {
 
 func (t *Target) program() *Target { return t }
 
+// firstProgramOf returns the target of the first replica in n's replica set. Each group has its own target, so that
+// one holds what the groups of a set share.
+func firstProgramOf(n *cluster.Node) *Target { return cmp.Or(programOf(n.Replicas()[0]), programOf(n)) }
+
 func describeStatus(st cluster.Status) string {
 	for i, s := range st.Shards {
 		if !s.Absent {
@@ -143,6 +172,8 @@ func describeStatus(st cluster.Status) string {
 		}
 	}
 	switch {
+	case st.Role == cluster.RoleLeader:
+		return st.Role + run.TermNote(st.Term)
 	case st.Role == "":
 		return "no role"
 	case st.RoleAnswer != "":

@@ -93,7 +93,14 @@ func Check(p *plan.Program, self int, nodes []NodeInfo) (out []kind.SettingError
 		if q.Timeout+q.Interval != 0 && q.Command == nil {
 			addError(field, "remove them", "timeout and interval apply only to a command")
 		}
-		for name, expr := range map[string]string{"log": q.Log, "match": q.Match} {
+		if q.Term != "" && q.HTTP == "" && q.Command == nil && q.Log == "" {
+			addError(field+".term", "add http, command or log", "%s has no response or line with a term", field)
+		}
+		expressions := map[string]string{"log": q.Log, "match": q.Match}
+		if isTermExpression(q.Term) {
+			expressions["term"] = q.Term
+		}
+		for name, expr := range expressions {
 			if _, err := regexp.Compile(expr); err != nil {
 				addError(field+"."+name, "", "%v", err)
 			}

@@ -1,0 +1,70 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"brownout/cluster"
+	"brownout/internal/escape/secret"
+)
+
+// An UnknownLeaderError reports that the scenario gives brownout no way to tell the leader from its followers.
+type UnknownLeaderError struct{ Why, Remedy string }
+
+func (e *UnknownLeaderError) Error() string { return e.Why + "; " + e.Remedy }
+
+// InfersLeader reports whether n's role comes from logs or from test writes, and not from the node's own answer.
+func InfersLeader(n *cluster.Node) bool {
+	t := programOf(n)
+	return t != nil && (t.spec.Leader.Log != "" || t.usesTestWrites.Load())
+}
+
+// DeclaresLeader reports whether the scenario says that n's replica set has a leader.
+func DeclaresLeader(n *cluster.Node) bool {
+	t := programOf(n)
+	return t != nil && (t.spec.Leader.Asked() || t.spec.Leaders == cluster.OneLeader)
+}
+
+// ConfirmLeader tests whether the inferred leader of n's replica set can be trusted. The replicas must have formed a
+// cluster, and must have had no fault. If it cannot, the error is an [UnknownLeaderError].
+func ConfirmLeader(ctx context.Context, n *cluster.Node) error {
+	switch t := programOf(n); {
+	case !InfersLeader(n):
+		return nil
+	case t.spec.Leader.Log != "":
+		return t.confirmLeaderLine(n)
+	default:
+		return t.confirmOneWriter(ctx, n)
+	}
+}
+
+// electionPhrase matches the usual words with which a node logs that it has won an election.
+var electionPhrase = regexp.MustCompile(
+	`(?i)\b(?:became|becomes?|becoming|entering|elected|is now|i am)(?: as| an?| the| new)* leader\b`)
+
+// SuggestLeaderProbe returns the advice to set target.leader. It quotes the words for an election if only one of the
+// nodes has logged them.
+func SuggestLeaderProbe(nodes []*cluster.Node) string {
+	authors := map[string]map[string]bool{} // by phrase
+	for _, n := range nodes {
+		scan := newLogScan(currentProcess(n))
+		_ = scan.readNewLines(n.Dir(), func(line []byte, _ bool) { // The suggestion is optional.
+			if phrase := string(electionPhrase.Find(line)); phrase != "" {
+				if authors[phrase] == nil {
+					authors[phrase] = map[string]bool{}
+				}
+				authors[phrase][n.Name()] = true
+			}
+		})
+	}
+
+	for _, phrase := range slices.Sorted(maps.Keys(authors)) {
+		if len(authors[phrase]) == 1 {
+			return fmt.Sprintf("add to target: leader: {log: %q}", secret.Mask(phrase))
+		}
+	}
+	return "add to target a line such as " + LeaderExamples
+}
