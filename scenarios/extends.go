@@ -84,23 +84,33 @@ func (doc *document) mergeParent(root *yamldoc.Node, chain []string) *Error {
 	if err != nil {
 		return doc.errorAt(e.Value, err)
 	}
-	p := parentFile{&document{name: name, text: yamldoc.Normalize(src)}, len(doc.lines())}
-	if err := p.parseText(); err != nil {
-		return p.yamlError(err)
+	p, parseErr := doc.addParent(name, src)
+	if parseErr != nil {
+		return p.yamlError(parseErr)
 	}
 	if p.root.Kind != yamldoc.Mapping {
 		return doc.errorAt(e.Value, fmt.Errorf("%s is not a scenario: it has no fields", name))
 	}
-	if n := len(doc.parents); n > 0 {
-		p.lineOffset = doc.parents[n-1].lineOffset + len(doc.parents[n-1].lines())
-	}
-	p.root.EachNode(func(n *yamldoc.Node) { n.ShiftLines(p.lineOffset) })
-	doc.parents = append(doc.parents, p)
 	if err := doc.mergeParent(p.root, append(chain, name)); err != nil {
 		return err
 	}
 	*root = *mergeNodes(p.root, root, "")
 	return nil
+}
+
+// addParent parses a file and appends it to the document's parents. The file is returned even after an error.
+func (doc *document) addParent(name string, src []byte) (parentFile, error) {
+	p := parentFile{&document{name: name, text: yamldoc.Normalize(src)}, len(doc.lines())}
+	if err := p.parseText(); err != nil {
+		return p, err
+	}
+
+	if n := len(doc.parents); n > 0 {
+		p.lineOffset = doc.parents[n-1].lineOffset + len(doc.parents[n-1].lines())
+	}
+	p.root.EachNode(func(n *yamldoc.Node) { n.ShiftLines(p.lineOffset) })
+	doc.parents = append(slices.Clip(doc.parents), p)
+	return p, nil
 }
 
 // readParent reads the built-in scenario or the file that the last file of chain extends. extendsValue is the value of

@@ -47,6 +47,13 @@ func (doc *document) applyOverride(text string) error {
 	if !ok || path == "" {
 		return &spec.HintedError{Msg: "expected PATH=VALUE", Hint: "for example workload.load.rate=500/s"}
 	}
+	if concernsTimeline(path) {
+		doc.neededLeader = doc.neededLeader || doc.needsLeaderByWrites()
+	}
+	if source, isBuiltin := Get(value); isBuiltin && path == "timeline" {
+		return doc.useTimelineOf(value, source)
+	}
+
 	steps, err := doc.parsePath(path)
 	if err != nil {
 		return err

@@ -41,11 +41,8 @@ func LoadForSearch(arg string, set []string) (*Scenario, []byte, error) {
 	if errs != nil {
 		return nil, nil, errs
 	}
-	if doc.root.Kind == yamldoc.Mapping && doc.root.Entry("timeline") == nil {
-		set = append([]string{"timeline={baseline: 1s}"}, set...)
-	}
 
-	s, source, err := doc.load(src, set)
+	s, source, err := doc.load(src, append(doc.overridesForMissingFields(), set...))
 	if err == nil && s.Timeline.Steered {
 		return nil, nil, fmt.Errorf("%s: %w", name, plan.ErrSteered)
 	}
@@ -67,14 +64,18 @@ func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
 	if errs != nil {
 		return nil, nil, errs
 	}
-	var missing []string
+	doc.clusterOnly = true
+	return doc.load(src, append(doc.overridesForMissingFields(), set...))
+}
+
+// overridesForMissingFields returns the overrides that complete a file which only describes a cluster.
+func (doc *document) overridesForMissingFields() (missing []string) {
 	for _, field := range []string{"version=1", "name=cluster", "timeline={baseline: 1s}"} {
 		if key, _, _ := strings.Cut(field, "="); doc.root.Kind == yamldoc.Mapping && doc.root.Entry(key) == nil {
 			missing = append(missing, field)
 		}
 	}
-	doc.clusterOnly = true
-	return doc.load(src, append(missing, set...))
+	return missing
 }
 
 // readScenario returns the source of a built-in scenario or a file, and the name to use for it in errors.
@@ -157,6 +158,8 @@ type document struct {
 	// references are not expanded.
 	analysisOnly bool
 	clusterOnly  bool // whether the document was loaded by [LoadCluster]
+	// neededLeader is the result of [document.needsLeaderByWrites] before an override changed the timeline.
+	neededLeader bool
 	// parents lists the files that the document inherits from through extends, the direct parent first.
 	parents []parentFile
 	// extendsLine is the line of the file's extends field, or 0 if it has none.
@@ -183,6 +186,9 @@ func (doc *document) parseText() (err error) {
 // the content of the file as it was read.
 func (doc *document) load(original []byte, set []string) (*Scenario, []byte, error) {
 	errs := doc.applyOverrides(set)
+	doc.yieldToUser()
+	errs = append(errs, doc.assumeLeaderIfNeeded()...)
+
 	src := doc.storedSource(original)
 	if doc.treeDiffersFromText && errs == nil {
 		if _, err := yamldoc.Parse(string(src)); err != nil { // the merged files may exceed the limits of a single file
@@ -314,7 +320,13 @@ func (doc *document) decodeScenario() (*Scenario, Errors) {
 	doc.resolveTracePaths()
 	d := spec.NewDecoder()
 	s, errs := doc.decodeAndValidate(d)
-	return s, spec.VerifyHints(doc.root, errs, doc.errorsWithTree)
+
+	errs, misfit := doc.blameUsersFile(errs)
+	errs = spec.VerifyHints(doc.root, firstOnUnknownLeader(errs), doc.errorsWithTree)
+	if misfit != nil && errs == nil { // The user's own errors may be its cause.
+		errs = Errors{misfit}
+	}
+	return s, errs
 }
 
 // errorsWithTree returns the errors that the document would have if its tree were root.
@@ -322,7 +334,8 @@ func (doc *document) errorsWithTree(root *yamldoc.Node) Errors {
 	changed := *doc
 	changed.root = root
 	_, errs := changed.decodeAndValidate(spec.NewDecoder())
-	return errs
+	errs, _ = doc.blameUsersFile(errs)
+	return firstOnUnknownLeader(errs)
 }
 
 // decodeAndValidate decodes the document's YAML tree with d, fills in the defaults and validates the result. The errors
@@ -365,6 +378,9 @@ func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 		located := doc.locateError(e)
 		if e.Code != UnusedField {
 			errs = append(errs, located)
+			continue
+		}
+		if located.File != doc.name && isBuiltin(located.File) { // the user cannot remove the field
 			continue
 		}
 		located.Code = UnusedField // an error in an override has lost its code

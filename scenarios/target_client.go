@@ -200,7 +200,9 @@ func (t *Target) isDeclaredLinearizable() bool {
 
 // withClientAPIDefaults spreads the clients of a key-value API over all nodes if the target has no leader.
 func (s Scenario) withClientAPIDefaults() Scenario {
-	hasLeader := slices.ContainsFunc(s.Target.replicaPrograms(), func(p *plan.Program) bool { return p.Leader.Asked() })
+	hasLeader := slices.ContainsFunc(s.Target.replicaPrograms(), func(p *plan.Program) bool {
+		return p.Leader.Asked() || p.FindsLeaderByWrites()
+	})
 	if s.Target.clientAPI() != nil && !hasLeader && s.Workload.Source().Adjustable {
 		s.Workload.Endpoints = cmp.Or(s.Workload.Endpoints, plan.RouteAny)
 	}

@@ -29,7 +29,7 @@ target:
   kind: exec
   command: ./store
   port: 7000
-  client: ./client
+  client: amqp
   groups:
     first: {nodes: 1}
     proxy: {replica: false}

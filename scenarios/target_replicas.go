@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"brownout/internal/selector"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/redis"
+	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
@@ -99,6 +101,54 @@ func (t *Target) validateReplicaSets() (out []spec.Problem) {
 		}
 	}
 	return out
+}
+
+// oneLeaderOverride makes the node that accepts writes the leader of a program without target.leader.
+const oneLeaderOverride = "target.leaders=one"
+
+// needsLeaderByWrites reports whether the scenario needs a leader that only test writes can find. A scenario that is
+// valid without a leader keeps having none, since its store may have none.
+func (doc *document) needsLeaderByWrites() bool {
+	if !doc.isSilentOnLeader() {
+		return false
+	}
+
+	without := doc.clone()
+	without.yieldToUser()
+	_, errsWithout := without.decodeAndValidate(spec.NewDecoder())
+	with := without.clone()
+	if errsWithout == nil || with.applyOverride(oneLeaderOverride) != nil {
+		return false
+	}
+
+	// Both may have other errors. An error about leaders itself means that the client cannot send a test write.
+	_, errsWith := with.decodeAndValidate(spec.NewDecoder())
+	isNew := func(e *Error) bool { return spec.LastFieldName(e.Path) == "leaders" }
+	return len(errsWith) < len(errsWithout) && !slices.ContainsFunc(errsWith, isNew)
+}
+
+// isSilentOnLeader reports whether the target has a client for key-value operations, and no field about its leader.
+func (doc *document) isSilentOnLeader() bool {
+	target := doc.root.Find("target")
+	if target == nil || cmp.Or(lowerTextAt(doc.root, "workload.kind"), catalog.Default) != catalog.Default {
+		return false
+	}
+
+	var hasClient, hasLeader bool
+	target.EachNode(func(n *yamldoc.Node) {
+		hasClient = hasClient || n.Entry("client") != nil
+		hasLeader = hasLeader || n.Entry("leader") != nil || n.Entry("leaders") != nil
+	})
+	return hasClient && !hasLeader
+}
+
+// assumeLeaderIfNeeded adds [oneLeaderOverride] if the scenario needs it, or needed it before an override replaced its
+// timeline. All runs of a search or a profile then have the same leader, and so have the scenarios that they store.
+func (doc *document) assumeLeaderIfNeeded() Errors {
+	if (doc.neededLeader && doc.isSilentOnLeader()) || doc.needsLeaderByWrites() {
+		return doc.applyOverrides([]string{oneLeaderOverride})
+	}
+	return nil
 }
 
 // groupFieldPath returns the path in the scenario file at which the given field of the node group g is set.

@@ -298,7 +298,9 @@ func (s *Scenario) validateMembership(f *Fix, on string) []spec.Problem {
 	case plan.LeaderMove:
 		switch {
 		case !cluster.Nodes.HasLeader():
-			return reject("", "set target.leader", "brownout cannot determine this program's leader")
+			problems := reject("", "set target.leader", "brownout cannot determine this program's leader")
+			problems[0].Code = spec.UnknownLeader
+			return problems
 		case members == 1:
 			return reject("", "increase target.nodes", "a single node cannot transfer leadership")
 		case to != "":

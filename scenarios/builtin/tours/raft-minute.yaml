@@ -2,7 +2,7 @@
 #
 # Add `extends: raft-minute` to your scenario, and remove its timeline. Each outage of the leader lasts 4 s, so your
 # store must elect a new one within about 3 s. Let it take a snapshot every 100 writes, and keep 200 entries.
-# A closed loop or a load tool also needs `timeline: {load: null}`.
+# `--set timeline=raft-minute` runs it on a file that has another timeline.
 #
 # Most outages begin as the previous one ends. The node that returns then lags, so the third node must win the election.
 # Each replica thus leads in turn, and the clients see its data.

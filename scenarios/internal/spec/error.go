@@ -21,7 +21,7 @@ type Error struct {
 	Width   int    // length of the offending text in characters, at least 1
 	Excerpt string // source lines with a caret under the error; may be empty
 	Msg     string // description of the problem
-	Code    string // [UnknownField], [DuplicateField], [UnusedField], or "" for any other problem
+	Code    string // [UnknownField], [DuplicateField], [UnusedField], [UnknownLeader], or "" for any other problem
 	Hint    string // suggested fix; may be empty
 	Err     error  // underlying error, if the cause is outside the scenario
 	// Corrected is the entry that contains the error, as YAML, with corrections that are known to make it valid. It
@@ -39,7 +39,8 @@ type Error struct {
 const (
 	UnknownField   = "unknown_field"
 	DuplicateField = "duplicate_field"
-	UnusedField    = "unused_field" // the field has no effect, which is only a warning
+	UnusedField    = "unused_field"   // the field has no effect, which is only a warning
+	UnknownLeader  = "unknown_leader" // the field needs a leader, but brownout cannot find one
 )
 
 // Error returns the position, message, hint, excerpt and corrected entry.

@@ -65,6 +65,9 @@ func ProblemAt(path string, err error, dependsOn ...string) Problem {
 	case *selector.Error:
 		p.Hint = e.Hint
 		p.Suggestion = NewSpellingSuggestion(e.Suggestion)
+		if e.NeedsLeader {
+			p.Code = UnknownLeader
+		}
 	case *quantity.UnitError:
 		p.Suggestion = &Suggestion{e.Number, e.Choices, e.Problem()}
 	case *quantity.AmbiguousError:
