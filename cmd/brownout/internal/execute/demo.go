@@ -2,8 +2,10 @@ package execute
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,19 +30,27 @@ func NewDemoCommand() *cobra.Command {
 	var opt RunOptions
 	var recorded bool
 	cmd := &cobra.Command{
-		Use:   "demo",
+		Use:   "demo [FILE]",
 		Short: "Run five faults on a Raft cluster, and check it with porcupine (root)",
 		Long: `Run the built-in scenario demo: link latency, a bandwidth limit, a CPU quota, a
 slow disk and GC pauses, in turn on the leader of a Raft cluster. It takes about
 40 seconds, and leaves out a fault that this host cannot inject. A terminal
-shows the live view during the run; --plain prints one line per event instead.`,
-		Example: "  sudo brownout demo\n  brownout demo --recorded\n  brownout demo --dry-run",
-		Args:    usage.WithHint(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if recorded {
+shows the live view during the run; --plain prints one line per event instead.
+
+With FILE, the faults run on the store that the file describes. They replace
+its timeline and its expectations.`,
+		Example: "  sudo brownout demo\n  sudo brownout demo store.yaml\n  brownout demo --recorded\n  brownout demo --dry-run",
+		Args:    usage.WithHint(cobra.MaximumNArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case recorded && len(args) > 0:
+				return &console.UsageError{Err: errors.New("--recorded shows a run of kvserver, and takes no FILE")}
+			case recorded:
 				return showRecordedDemo(cmd, opt)
+			case len(args) > 0:
+				return runDemo(cmd.Context(), demoOfOwnStore(args[0]), opt)
 			}
-			return runDemo(cmd.Context(), opt)
+			return runDemo(cmd.Context(), demoOfKVServer(opt), opt)
 		},
 	}
 	addRunFlags(cmd, &opt)
@@ -49,15 +59,43 @@ shows the live view during the run; --plain prints one line per event instead.`,
 	return cmd
 }
 
+// A demo is a store that gets the five faults, with the texts around its run.
+type demo struct {
+	scenario  string
+	overrides []string // they precede the user's
+	intro     string
+	nextSteps string
+}
+
+func demoOfKVServer(opt RunOptions) demo {
+	d := demo{scenario: DemoScenario, intro: DemoIntro}
+	if len(opt.AllOverrides()) > 0 {
+		d.intro += "Your flags change this scenario, so the run may differ.\n"
+	}
+	d.nextSteps = "\nTry next   " + console.CommandLine("init") + "    write your own scenario\n" +
+		"           " + console.CommandLine("list") + "    list the built-in scenarios\n"
+	return d
+}
+
+func demoOfOwnStore(file string) demo {
+	return demo{
+		scenario:  file,
+		overrides: []string{"timeline=" + DemoScenario},
+		intro: "The leader of your store gets five faults in turn: link latency, a bandwidth\n" +
+			"limit, a CPU quota, a slow disk and GC pauses.\n",
+	}
+}
+
 // runDemo implements "brownout demo". It prints an introduction before the run, keeps it above the live view, and
 // suggests the next commands at the end.
-func runDemo(ctx context.Context, opt RunOptions) error {
+func runDemo(ctx context.Context, d demo, opt RunOptions) error {
 	o, err := opt.newSuiteOutput()
 	if err != nil {
 		return err
 	}
 	if opt.DryRun {
-		return runScenarios(ctx, []string{DemoScenario}, opt)
+		opt.Overrides = slices.Concat(d.overrides, opt.Overrides)
+		return runScenarios(ctx, []string{d.scenario}, opt)
 	}
 
 	if err := runner.RequireCluster(ctx); err != nil {
@@ -69,21 +107,17 @@ func runDemo(ctx context.Context, opt RunOptions) error {
 		return err
 	}
 
-	opt.caption = DemoIntro
-	if len(opt.AllOverrides()) > 0 {
-		opt.caption += "Your flags change this scenario, so the run may differ.\n"
-	}
-	opt.epilogue = "\nTry next   " + console.CommandLine("init") + "    write your own scenario\n" +
-		"           " + console.CommandLine("list") + "    list the built-in scenarios\n"
-
-	if overrides, note := leaveOutUnsupportedFaults(hostSupports); note != "" {
-		opt.Overrides = append(overrides, opt.Overrides...)
+	opt.caption = d.intro
+	opt.epilogue = d.nextSteps
+	leaveOut, note := leaveOutUnsupportedFaults(hostSupports)
+	if note != "" {
 		opt.caption += note + "\n"
 		opt.epilogue = "\n" + note + "\n" + opt.epilogue
 	}
+	opt.Overrides = slices.Concat(d.overrides, leaveOut, opt.Overrides)
 
 	fmt.Fprintln(o.WrappedErrOut(), opt.caption)
-	return runScenarios(ctx, []string{DemoScenario}, opt)
+	return runScenarios(ctx, []string{d.scenario}, opt)
 }
 
 // demoFaultPattern matches a fault in the demo's YAML. It captures the whole entry, its name and its kind.
