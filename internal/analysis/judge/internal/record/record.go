@@ -176,6 +176,8 @@ func (rec *Record) ReadPlanAndEvents() (err error) {
 	if rec.Plan.Search != nil {
 		markDiskErrorExitsExpected(rec.Events)
 	}
+	rec.Events = withoutLateReadiness(rec.Events)
+	markEarlyRestartsExpected(rec.Events)
 	markInterruptedExitsExpected(rec.Events)
 	rec.Testbed, err = ParseTestbedEvents(rec.Events)
 	return err

@@ -230,6 +230,32 @@ func markDiskErrorExitsExpected(events []run.Event) {
 	markExitsExpected(events, func(exit run.Event) bool { return ExitedDuringDiskError(events, exit) })
 }
 
+// markEarlyRestartsExpected marks the exits before the load that a restart policy has handled. Only brownout's own test
+// requests have reached the nodes by then, and a node may not expect any while it joins.
+func markEarlyRestartsExpected(events []run.Event) {
+	markExitsExpected(events, func(exit run.Event) bool {
+		d, _ := run.Unpack[run.ExitData](exit) // IsUnexpectedExit has validated the data
+		return d.Restarted && exit.T < 0
+	})
+}
+
+// withoutLateReadiness removes the events that report a node as ready after it has exited. A node may answer its probe
+// and crash at once, and the crash can be recorded first.
+func withoutLateReadiness(events []run.Event) []run.Event {
+	hasExited := map[string]bool{}
+	return slices.DeleteFunc(events, func(e run.Event) bool {
+		switch e.Type {
+		case run.NodeExited:
+			hasExited[e.Node] = true
+		case run.NodeStarted:
+			hasExited[e.Node] = false
+		case run.NodeReady:
+			return hasExited[e.Node]
+		}
+		return false
+	})
+}
+
 // signalSpreadNanos bounds the time between the first and the last process of a job receiving the same signal.
 const signalSpreadNanos = int64(time.Second)
 

@@ -75,3 +75,13 @@ func TestPlannedNodeExitIsNotReportedAsTheRunsFirstFailure(t *testing.T) {
 		AssertEqual(t, tt.name, got.FirstFailure, tt.want)
 	}
 }
+
+func TestNodeIsNotReadyBetweenItsExitAndItsNextStart(t *testing.T) {
+	started := run.Event{Type: run.NodeStarted, Node: "n1"}
+	ready := run.Event{Type: run.NodeReady, Node: "n1"}
+	exited := run.Event{Type: run.NodeExited, Node: "n1"}
+	otherIsReady := run.Event{Type: run.NodeReady, Node: "n2"}
+
+	got := withoutLateReadiness([]run.Event{started, exited, ready, otherIsReady, started, ready})
+	AssertEqual(t, "events", got, []run.Event{started, exited, otherIsReady, started, ready})
+}
