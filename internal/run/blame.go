@@ -72,6 +72,8 @@ const (
 type Breach struct {
 	Verdict string `json:"verdict"` // "broken", "not_promised", "undeclared" or "unknown"
 	Text    string `json:"text"`    // an explanation in a full sentence, shown under the run's verdict
+	// Remedy is set if the scenario expects a property that it declares as not guaranteed.
+	Remedy string `json:"remedy,omitempty"`
 }
 
 // Verdicts of a [Breach].

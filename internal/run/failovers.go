@@ -7,6 +7,8 @@ type Failovers struct {
 	Outages int `json:"outages"`
 	// Completed counts the outages during which another node became the leader.
 	Completed int `json:"completed"`
+	// AreNeeded is set if the timeline is made for failovers, as raft-minute is.
+	AreNeeded bool `json:"needed,omitempty"`
 }
 
 func (f Failovers) String() string {

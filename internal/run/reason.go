@@ -62,6 +62,8 @@ const (
 	NothingObserved        Reason = "nothing_observed"
 	TooLittleData          Reason = "too_little_observed" // too little data for an expectation
 	NoFailover             Reason = "no_failover"         // the timeline needs a failover, and none took place
+	NoCluster              Reason = "no_cluster"          // the replicas formed no cluster, before any fault
+	NoProgress             Reason = "no_progress"         // a fault met a store that had stopped for good
 	RequestsUnanswered     Reason = "requests_unanswered" // only a lower bound of a latency is known
 	SetupFailed            Reason = "setup_failed"        // an init or setup step of the scenario failed
 	LoginRefused           Reason = "login_refused"       // a login or a certificate was refused
@@ -95,6 +97,6 @@ func Reasons() []Reason {
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy, DelayExceeded, FsyncInterrupted, LoadUnmeasured,
-		RequestFailing, FunctionTooHot, DataRace, NoFailover,
+		RequestFailing, FunctionTooHot, DataRace, NoFailover, NoCluster, NoProgress,
 	}
 }

@@ -31,7 +31,25 @@ func Warnings(p *plan.Plan) (warnings []string) {
 				"wait only %s: raise workload.timeout above the limit", subject, quantity.Time(int64(p.Load.Timeout))))
 		}
 	}
+	if conflict := StaleReadsConflict(p); conflict != "" {
+		warnings = append(warnings, conflict)
+	}
 	return warnings
+}
+
+// StaleReadsConflict returns the remedy for a plan that expects linearizability of a program that declares stale reads.
+// It returns "" for any other plan.
+func StaleReadsConflict(p *plan.Plan) string {
+	program := p.Target.ReplicaProgram()
+	expectsLinearizable := slices.ContainsFunc(p.Expect, func(written plan.Expectation) bool {
+		e, err := Parse(written.Text)
+		return err == nil && e.Kind == Linearizable
+	})
+	if !expectsLinearizable || program == nil || program.Guarantees["consistency"] != plan.StaleReads {
+		return ""
+	}
+	return "the expectation linearizable conflicts with consistency: stale_reads in target.guarantees. Remove the " +
+		"expectation to allow stale reads, or declare consistency: linearizable if they are a bug"
 }
 
 // isAboveTimeout reports whether the clients give up on a request before it has reached a limit on latency.

@@ -1,11 +1,15 @@
 package judge
 
 import (
+	"cmp"
 	"strings"
 	"testing"
+	"time"
 
 	"brownout/internal/analysis/judge/internal/experiment"
+	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -82,5 +86,30 @@ func TestRunWithoutAFailoverPassesOnlyIfItNeedsNone(t *testing.T) {
 
 		j.decideVerdict()
 		judgetest.AssertEqual(t, j.res.Why, j.res.Reason, tt.want)
+	}
+}
+
+func TestFaultOnAStoreThatHadStoppedForGoodIsNoPass(t *testing.T) {
+	for _, tt := range []struct {
+		name, kind          string
+		stalledAt, stallEnd int64 // the fault lasts from 2 s to 6 s
+		earlierFaultEnd     int64
+		want                run.Reason
+	}{
+		{"stopped before the fault", "net.delay", s, 10 * s, 500 * ms, run.NoProgress},
+		{"stopped only just before", "net.delay", s + ms, 10 * s, 500 * ms, run.AllChecksPassed},
+		{"resumed", "net.delay", s, 7 * s, 500 * ms, run.AllChecksPassed},
+		{"another fault explains it", "net.delay", s, 10 * s, s + ms, run.AllChecksPassed},
+		{"nodes may be left down", "process.kill", s, 10 * s, 500 * ms, run.AllChecksPassed},
+	} {
+		j := newPassingJudgement(t, withThreeNodes(tt.kind, "n1"))
+		j.rec.Plan.Phases = []plan.Phase{{Name: "fault", End: 10 * time.Second}}
+		earlier := j.res.Faults[0]
+		earlier.Start, earlier.End = ms, tt.earlierFaultEnd
+		j.res.Faults = append(j.res.Faults, earlier)
+		j.res.Progress = run.Progress{Verdict: findings.Stalled, Start: tt.stalledAt, End: tt.stallEnd}
+
+		got := cmp.Or(experiment.FindFaultAfterCollapse(j.rec, j.res).Reason, run.AllChecksPassed)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"brownout/checker"
 	"brownout/checker/txn"
+	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
@@ -93,6 +94,7 @@ func (j *judgement) assessStaleRead(g *run.Guarantees, at int64) run.Breach {
 	if reads.Verdict == run.GuaranteeBroken && writes.Verdict != run.GuaranteeBroken {
 		return writes
 	}
+	reads.Remedy = expect.StaleReadsConflict(&j.rec.Plan)
 	return reads
 }
 
@@ -107,7 +109,7 @@ func (j *judgement) assessMissingWrite(g *run.Guarantees, v run.Conflict) run.Br
 	final := slices.ContainsFunc(j.res.Durability.Lost, func(l run.LostWrite) bool { return l.Key == v.Key })
 	switch {
 	case !final:
-		return j.assessAgainstGuarantee(g.Consistency, v.At)
+		return j.assessStaleRead(g, v.At)
 	case j.rec.Testbed.StoreFailure != nil && j.rec.Testbed.StoreFailure.Stage != run.StageWrites:
 		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may violate a guarantee: " + g.Durability.Text +
 			", but the nodes had not caught up, so the final reads may be stale"}

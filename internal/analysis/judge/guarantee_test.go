@@ -220,3 +220,15 @@ func TestWipingAllNodesBeforeTheLoadDoesNotVoidStoreGuarantees(t *testing.T) {
 			tt.want)
 	}
 }
+
+func TestStaleReadNamesTheExpectationThatConflictsWithTheGuarantee(t *testing.T) {
+	for consistency, wantRemedy := range map[string]bool{plan.StaleReads: true, "linearizable": false} {
+		r := newHealthyRun()
+		r.plan.Target.Program = &plan.Program{Guarantees: map[string]string{"consistency": consistency}}
+		r.manifest.Target.Guarantees = guaranteesOf(run.PromisedNo, run.PromisedYes)
+		r.ops[300].Result = r.ops[5].Value
+
+		remedy := mustJudge(t, r.files(t)).Guarantee.Remedy
+		judgetest.AssertEqual(t, consistency, strings.Contains(remedy, "Remove the expectation"), wantRemedy)
+	}
+}

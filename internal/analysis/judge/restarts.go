@@ -3,6 +3,7 @@ package judge
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -55,12 +56,19 @@ func restartedAfterOOMKill(rec *record.Record, kill run.Event) bool {
 	})
 }
 
-// restartHint suggests target.restart if a node without a restart policy exited during a disk or memory fault.
+// refusedConnection matches the operating system's error in a node's log.
+var refusedConnection = regexp.MustCompile(`(?i)connection refused|ECONNREFUSED`)
+
+// restartHint suggests target.restart if a node without a restart policy exited during a disk or memory fault, or
+// for lack of a peer when it was started again.
 func (j *judgement) restartHint(e run.Event) string {
 	t := j.rec.Plan.Target
+	lastLogLine := strings.Join(e.Tail[max(len(e.Tail)-1, 0):], "")
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
 		wasActive := f.Start-record.FaultTimeSlackNanos <= e.T && e.T <= f.End+record.LateEffectNanos
-		return wasActive && slices.Contains(f.Site().Nodes, e.Node) && mayCrashWithoutRestart(f)
+		// A node may give up on a peer that is still starting after the same power loss.
+		missedPeer := record.EffectsOf(f).Any(plan.EndsProcess) && refusedConnection.MatchString(lastLogLine)
+		return wasActive && slices.Contains(f.Site().Nodes, e.Node) && (mayCrashWithoutRestart(f) || missedPeer)
 	})
 	if i < 0 || t.Restart != nil || isPolicyRestart(e) {
 		return ""

@@ -24,6 +24,26 @@ func TestRunWithAutomaticNodeRestartPassesOnlyIfExitWasExpected(t *testing.T) {
 	}
 }
 
+func TestOnlyARestartPolicyExcusesAnExitBeforeTheLoad(t *testing.T) {
+	for isRestarted, want := range map[bool]run.Verdict{true: run.Pass, false: run.Fail} {
+		st := newHealthyRun()
+		exit := run.ExitData{ExitCode: 2, Restarted: isRestarted}
+		st.addEvent(run.Event{T: -400 * ms, Type: run.NodeExited, Node: "n2", Text: "exit code 2", Data: run.Pack(exit)})
+
+		judgetest.AssertEqual(t, fmt.Sprint("restarted: ", isRestarted), mustJudge(t, st.files(t)).Verdict, want)
+	}
+}
+
+func TestRestartPolicyIsSuggestedForANodeThatMissedItsPeer(t *testing.T) {
+	for lastLine, isSuggested := range map[string]bool{"join: connection refused": true, "corrupt log": false} {
+		powerLoss := run.Fault{Kind: "power.loss", Nodes: []string{"n1"}, Start: 4 * s, End: 6 * s}
+		j := &judgement{rec: &record.Record{}, res: &run.Result{Faults: []run.Fault{powerLoss}}}
+		exit := run.Event{T: 5 * s, Type: run.NodeExited, Node: "n1", Tail: []string{"connection refused", lastLine}}
+
+		judgetest.AssertEqual(t, lastLine, j.restartHint(exit) != "", isSuggested)
+	}
+}
+
 // The nodes stay down because of "restart: never".
 func TestStoreIsNotBlamedForAPlannedLossOfQuorum(t *testing.T) {
 	sharded := map[string]string{"shards": "3"}

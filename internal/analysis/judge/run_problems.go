@@ -47,13 +47,16 @@ func (j *judgement) doubtTestbed() doubts {
 	return doubts{d}
 }
 
+// stepsWithOwnReason lists the reasons that are also the Kind of a [run.StepFailed] event.
+var stepsWithOwnReason = []run.Reason{run.LoginRefused, run.NoCluster}
+
 // findRunProblem returns the root cause of a run that ended early, or whose testbed failed.
 func (j *judgement) findRunProblem() findings.Finding {
 	if e, ok := j.rec.LastEvent(run.ToolFailed); ok && j.rec.Testbed.FirstFailure == nil {
 		return findings.Finding{Reason: run.ToolBroken, Why: e.Text + findings.OutputTail(e.Tail)}
 	}
-	if e, ok := j.rec.LastEvent(run.StepFailed); ok && e.Kind == string(run.LoginRefused) {
-		return findings.Finding{Reason: run.LoginRefused, Why: e.Text}
+	if e, ok := j.rec.LastEvent(run.StepFailed); ok && slices.Contains(stepsWithOwnReason, run.Reason(e.Kind)) {
+		return findings.Finding{Reason: run.Reason(e.Kind), Why: e.Text}
 	} else if ok {
 		return findings.Finding{Reason: run.SetupFailed, Why: e.Text + findings.OutputTail(e.Tail)}
 	}

@@ -1,8 +1,10 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 
+	"brownout/checker"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/traffic"
@@ -163,10 +165,58 @@ func idleReplicaLinks(links []run.Link, g traffic.Graph) (idle []string) {
 	return slices.Compact(idle)
 }
 
-// splitWarnings returns a warning for each replica set that formed no cluster, unless a fault reports that already.
-func (j *judgement) splitWarnings() (warnings []string) {
+// findNoCluster returns a finding if a violation before any fault shows only that the replicas formed no cluster.
+// Replicas without contact hold different data.
+func (j *judgement) findNoCluster() findings.Finding {
+	g, isMeasured := trafficGraph(j.rec)
+	// With the endpoints "client", the client program may write to each replica itself.
+	storeReplicates := j.rec.Plan.Target.ReplicaProgram() != nil && j.rec.Plan.Load.Endpoints != selector.Client
+	if j.firstViolation().Why == "" || !isMeasured || !storeReplicates || g.Splits() == nil {
+		return findings.Finding{}
+	}
+
+	hasStarted := func(f run.Fault) bool { return f.Start != 0 || f.End != 0 }
+	if slices.ContainsFunc(faultsBeforeViolation(j.res), hasStarted) {
+		return findings.Finding{}
+	}
+	why := fmt.Sprintf("the replicas formed no cluster: %s while the load ran", g.Splits()[0])
+	return findings.Finding{Reason: run.NoCluster, Why: why}
+}
+
+// withholdViolations makes each check and expectation that failed inconclusive, for the given cause.
+func (j *judgement) withholdViolations(cause findings.Finding) {
+	const why = "not judged, because the replicas formed no cluster"
+	hasFailed := func(v run.Verdict) bool { return v == run.Violation || v == run.Fail }
+
+	for _, checks := range [][]run.Check{j.checks, j.res.Checks} {
+		for i, c := range checks {
+			if hasFailed(c.Verdict) {
+				checks[i] = run.Check{Name: c.Name, Verdict: run.Inconclusive, Reason: cause.Reason, Why: why}
+			}
+		}
+	}
+	for i := range j.res.Expectations {
+		if e := &j.res.Expectations[i]; hasFailed(e.Verdict) {
+			e.Verdict = run.Inconclusive
+			e.Reason = cause.Reason
+			e.Why = why
+		}
+	}
+
+	if c := &j.res.Consistency; c.Verdict == string(checker.Illegal) {
+		*c = run.Consistency{Model: c.Model, Engine: c.Engine, Ops: c.Ops, Keys: c.Keys, Violations: []run.Conflict{}}
+		c.Verdict = findings.Unknown
+		c.Why = why
+	}
+	if len(j.res.Durability.Lost) > 0 {
+		j.res.Durability = run.Durability{Verdict: findings.Unknown, Why: why, Lost: []run.LostWrite{}}
+	}
+}
+
+// splitWarnings returns a warning for each replica set that formed no cluster, unless the verdict or a fault says so.
+func (j *judgement) splitWarnings(chosen candidate) (warnings []string) {
 	g, ok := trafficGraph(j.rec)
-	if !ok || j.res.Interrupted || slices.ContainsFunc(j.res.Faults, run.Fault.MetNoCluster) {
+	if !ok || chosen.Reason == run.NoCluster || j.res.Interrupted || slices.ContainsFunc(j.res.Faults, run.Fault.MetNoCluster) {
 		return nil
 	}
 

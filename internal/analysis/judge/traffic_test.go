@@ -210,3 +210,31 @@ func newRunWithFaultOnUsedLinks(kind, site string) *fakeRun {
 	r.ops = append(r.ops, read)
 	return r
 }
+
+func TestViolationAmongReplicasWithoutContactIsInconclusive(t *testing.T) {
+	apart := map[string][]string{"client": {"n1", "n2", "n3"}}
+	formed := map[string][]string{"n1": {"n2", "n3"}}
+	const beforeFault, afterFault = 99, 450 // indexes of reads
+
+	for _, tt := range []struct {
+		name      string
+		sentTo    map[string][]string
+		staleRead int
+		endpoints string
+		want      run.Reason
+	}{
+		{"no contact", apart, beforeFault, "any", run.NoCluster},
+		{"one cluster", formed, beforeFault, "any", run.NotLinearizable},
+		{"a fault came first", apart, afterFault, "any", run.NotLinearizable},
+		{"the client program may replicate", apart, beforeFault, "client", run.NotLinearizable},
+	} {
+		r := newHealthyRun()
+		r.plan.Target.Program = &plan.Program{}
+		r.plan.Load.Endpoints = tt.endpoints
+		r.ops[tt.staleRead].Result = r.ops[5].Value
+		data := run.TrafficData{SentTo: tt.sentTo, ConnectedTo: map[string][]string{}}
+		r.addEvent(run.Event{T: 12 * s, Type: run.TrafficReport, Data: run.Pack(data)})
+
+		judgetest.AssertEqual(t, tt.name, mustJudge(t, r.files(t)).Reason, tt.want)
+	}
+}

@@ -36,6 +36,10 @@ func (j *judgement) decideVerdict() {
 	j.evaluateExpectations()
 
 	ranked := j.rankCandidates(store)
+	if noCluster := j.findNoCluster(); noCluster.Why != "" {
+		j.withholdViolations(noCluster)
+		ranked = []candidate{{run.Inconclusive, noCluster}}
+	}
 	chosen := ranked[0]
 
 	j.res.HiddenReason = store.hiddenBy(ranked).Reason
@@ -74,6 +78,7 @@ func (j *judgement) rankCandidates(store storeFailures) []candidate {
 		{run.Inconclusive, findUnverifiedAction(j.res.Actions)},
 		{run.Inconclusive, findUnverifiedFix(j.res.Fixes)},
 		{run.Inconclusive, j.firstExpectationWithVerdict(run.Inconclusive)},
+		{run.Inconclusive, experiment.FindFaultAfterCollapse(j.rec, j.res)},
 		{run.Inconclusive, findings.Finding{Reason: run.CheckMissed, Why: j.res.Checklist.DescribeMissed()}},
 
 		{run.Pass, findings.Finding{Reason: run.AllChecksPassed, Why: j.passMessage()}},

@@ -41,7 +41,7 @@ func (j *judgement) warnings(store storeFailures, ranked []candidate) []string {
 		}
 	}
 
-	all = slices.Concat(all, j.httpWarnings(), j.splitWarnings(), j.stallWarnings(), hotFunctionWarnings(res.Faults),
+	all = slices.Concat(all, j.httpWarnings(), j.splitWarnings(chosen), j.stallWarnings(), hotFunctionWarnings(res.Faults),
 		j.steeringWarnings(), restartWarnings(rec), coverageWarnings(rec), extras.CanaryWarnings(rec))
 	switch chosen.verdict {
 	case run.Violation:

@@ -15,8 +15,10 @@ import (
 )
 
 // Remedy is the advice for replicas that exchanged no data.
-const Remedy = "check in the nodes' logs that each replica joined, and that the load writes. If a node tried to " +
-	"join too early, give its group after: leader of GROUP. If groups are independent, give each a set"
+const Remedy = "check in the nodes' logs that only one node founded the cluster, that each replica joined, and " +
+	"that the load writes. If a node tried to join too early, give its group after: leader of GROUP; if it then " +
+	"exited, write target.restart: on-failure. If groups are independent, give each a set; if several leaders are " +
+	"intended, write target.leaders: many"
 
 // A Graph is a cluster's nodes with the traffic between them.
 type Graph struct {

@@ -44,6 +44,8 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.NothingObserved:        "a check had no evidence",
 	run.TooLittleData:          "too few operations, or recovery was still under way",
 	run.NoFailover:             "no outage of the leader ended in a failover",
+	run.NoCluster:              "the replicas formed no cluster before any fault",
+	run.NoProgress:             "the writes had stopped for good before a fault began",
 	run.SetupFailed:            "an `init` or `setup` step failed, or a node that is not a replica did",
 	run.ToolBroken:             "the load tool never worked or did not resume",
 	run.ClientBroken:           "the client program exited or broke its protocol",

@@ -63,6 +63,8 @@ var reasonTexts = map[run.Reason]string{
 	run.Undecided:              "the checker did not finish",
 	run.NothingObserved:        "no read or no write succeeded",
 	run.NoFailover:             "no outage of the leader ended in a failover",
+	run.NoCluster:              "the replicas formed no cluster",
+	run.NoProgress:             "the store had stopped before a fault",
 	run.TooLittleData:          "an expectation had too few samples",
 	run.LoginRefused:           "a login or a certificate was refused",
 	run.SetupFailed:            "a step of the scenario failed",

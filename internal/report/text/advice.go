@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/internal/analysis/traffic"
 	"brownout/internal/run"
 )
 
@@ -46,7 +47,9 @@ var adviceByReason = map[run.Reason]string{
 	run.Undecided:        "allow more time with brownout check RUN --budget 10m, or use more keys or less load",
 	run.NothingObserved:  "use a mix with reads and writes, and a longer run",
 	run.NoFailover: "read the followers' logs. If the store only elects slowly, shorten its election timeout to half " +
-		"of an outage, or lengthen the outages; timeline.needs_failover: false accepts a fixed leader",
+		"of an outage, or use --set timeline=raft-slow-elections; timeline.needs_failover: false accepts a fixed leader",
+	run.NoCluster:     traffic.Remedy,
+	run.NoProgress:    "lower workload.load.rate, or lengthen timeline.recovery to see whether the store recovers",
 	run.TooLittleData: "lengthen the phase or the fault, or increase the load",
 	run.LoginRefused:  "make target.auth and target.tls match the nodes' configuration",
 	run.SetupFailed: "correct the step; if it ran before the server was ready, set target.ready. " +
@@ -72,10 +75,16 @@ func NextStepAdvice(r run.Result) string {
 		return advice
 	}
 
+	if wasOverloadedBeforeFaults(r) {
+		return "the store did not keep up before any fault; lower workload.load.rate, as brownout try suggests"
+	}
 	switch r.Verdict {
 	case run.Violation:
 		if r.Reason == run.ReplicasDiffer {
 			return "compare the replicas' logs in " + run.NodesDir + "/, above all around a snapshot or a restart"
+		}
+		if r.Guarantee != nil && r.Guarantee.Remedy != "" {
+			return r.Guarantee.Remedy
 		}
 		where := run.HistoryFile
 		if len(r.Consistency.Violations) > 0 {
@@ -125,6 +134,10 @@ func NextStepAdvice(r run.Result) string {
 			return fmt.Sprintf("read %s. Then run it again with the shortest delay, and with process.pause instead: "+
 				"a crash without the tracer is the store's, and one at any delay points to brownout", failedNodeLog(r))
 		}
+		if mayElectTooSlowly(r) {
+			return "the store had no new leader in time; shorten its election timeout, lower workload.load.rate, or " +
+				"use --set timeline=raft-slow-elections"
+		}
 		if advice := undecidedReplicaAdvice(r); advice != "" {
 			return advice
 		}
@@ -133,6 +146,9 @@ func NextStepAdvice(r run.Result) string {
 		}
 		if r.FailedStep == run.ClientStep && r.Reason == run.SetupFailed {
 			return "make target.client and workload.mix fit the store; brownout try sends each operation once"
+		}
+		if r.FailedStep == run.LeaderStep && r.Reason == run.SetupFailed {
+			return "set target.leader as the verdict says, and test it with brownout try"
 		}
 		if r.FailedStep == run.ProbeStep && r.Reason == run.SetupFailed {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +
@@ -161,6 +177,19 @@ func NextStepAdvice(r run.Result) string {
 			"the run proves neither success nor failure; see the verdict for what to change")
 	}
 	return ""
+}
+
+// mayElectTooSlowly reports whether a fault of a series of failovers went wrong, and an outage ended without one. The
+// next fault then finds no leader, or comes late and meets another.
+func mayElectTooSlowly(r run.Result) bool {
+	hasLateFailover := r.Failovers != nil && r.Failovers.AreNeeded && r.Failovers.Completed < r.Failovers.Outages
+	return hasLateFailover && slices.Contains([]run.Reason{run.FaultNotFired, run.FaultUnmeasured}, r.Reason)
+}
+
+// wasOverloadedBeforeFaults reports whether an overload in the baseline can explain the verdict.
+func wasOverloadedBeforeFaults(r run.Result) bool {
+	consequences := []run.Reason{run.Hang, run.NotRecovered, run.HostBusy, run.NothingObserved, run.NoFailover}
+	return r.Recovery != nil && r.Recovery.Class == run.Overloaded && slices.Contains(consequences, r.Reason)
 }
 
 // failedOnlyInFixedPool reports whether the queue of a fixed pool explains every failed expectation of a failed run.

@@ -17,7 +17,7 @@ const minLeaderOutage = int64(500 * time.Millisecond)
 
 // CountFailovers returns nil if no fault was an outage of a leader.
 func CountFailovers(rec *record.Record, faults []run.Fault) *run.Failovers {
-	var counts run.Failovers
+	counts := run.Failovers{AreNeeded: rec.Plan.NeedsFailover}
 	elections := run.Elections(rec.Testbed.Leaders)
 
 	for _, f := range faults {
