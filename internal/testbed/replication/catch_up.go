@@ -197,6 +197,9 @@ func (c *CatchUp) compare(g group, r *replica, p *progress, now time.Time) Resul
 	if !slices.ContainsFunc(g.peersOf(r), func(peer *replica) bool { return !peer.movedAt.IsZero() }) {
 		return Result{Outcome: run.ReplicaNotChecked, Why: "had the same position in every reading", NeverMoved: true}
 	}
+	if p.target == 0 { // Any replica has reached that, whatever it holds.
+		return Result{Outcome: run.ReplicaNotChecked, Why: "cannot be compared, because the positions went back to 0"}
+	}
 	return Result{Outcome: run.ReplicaCaughtUp, ReachedAt: p.reachedAt}
 }
 

@@ -75,6 +75,7 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 	const bothOK, stuck = "caught_up caught_up", "caught_up stuck"
 	for _, c := range []waitCase{
 		{"level", "*1 1", "*9 9", nil, 0, bothOK, ""},
+		{"all reset", "*1 1, *9 3", "*0 0", nil, 0, "not_checked not_checked", "went back to 0"},
 		{"frozen", "*1 1", "*9 8", nil, 3, stuck, "has not caught up: position 8, n1 has 9"},
 		{"never joined", "*1 0", "*9 0", nil, 3, stuck, "position 0"},
 		{"frozen without a leader", "1 1", "9 8", nil, 3, stuck, ""},
