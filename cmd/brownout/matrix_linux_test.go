@@ -14,6 +14,7 @@ import (
 	"brownout/internal/analysis/metric"
 	"brownout/internal/escape"
 	"brownout/internal/plan"
+	"brownout/internal/selector"
 	"brownout/internal/target"
 	"brownout/internal/target/compose"
 	"brownout/internal/target/compose/image"
@@ -193,6 +194,10 @@ func (c matrixCommand) expectedError(t *testing.T, stat metric.Statistic) string
 	}
 	if c.use != 0 && q.UnsuitableReason(c.use, p.Load) != "" {
 		return q.UnsuitableReason(c.use, p.Load)
+	}
+	// An expectation that needs a leader makes brownout find it by writes.
+	if program := p.Target.ReplicaProgram(); c.use == 0 && program != nil && program.HasOwnKeyValueClient() {
+		program.Leaders = cmp.Or(program.Leaders, selector.OneLeader)
 	}
 	if problems := q.Check(metric.ScopeOf(p)); problems != nil {
 		return problems[0].Msg

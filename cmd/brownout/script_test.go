@@ -39,7 +39,12 @@ func TestMain(m *testing.M) {
 	}
 	// End-to-end tests wait about half of the time. More than two for each CPU finish no sooner, and starve their nodes.
 	_ = flag.Set("test.parallel", strconv.Itoa(min(2*runtime.NumCPU(), 6)))
-	testscript.Main(m, map[string]func(){"brownout": main, "serve-http": serveHTTP, "serve-keys": serveKeys})
+	testscript.Main(m, map[string]func(){
+		"brownout":      main,
+		"serve-http":    serveHTTP,
+		"serve-keys":    serveKeys,
+		"serve-replica": serveReplica,
+	})
 }
 
 // serveHTTP is the command `serve-http ADDRESS`, a minimal program for exec targets. It answers every request with 404.

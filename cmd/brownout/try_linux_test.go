@@ -15,7 +15,7 @@ import (
 // echoClient is a client program that stores one value itself instead of contacting a node. It fails outside the
 // clients' namespace.
 const echoClient = `#!/bin/sh
-grep -qw n1 /etc/hosts && [ "$(readlink /proc/self/ns/net)" != "$1" ] || exit 1
+[ "$(readlink /proc/self/ns/net)" != "$1" ] || exit 1
 while read -r line; do
   case $line in *'"put"'*) value=${line#*'"value":'}; value=${value%%,*};; esac
   echo '{"outcome":"ok","result":'${value:-null}'}'

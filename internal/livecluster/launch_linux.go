@@ -205,8 +205,13 @@ func serve(ctx context.Context, o StartOptions, ready *os.File) (err error) {
 		}
 	}
 	o.Plan = p
-	return withCluster(ctx, o, cfg,
-		func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
+	return withCluster(ctx, o, cfg, func(cl *cluster.Cluster) error {
+		withoutTimeline := &plan.Plan{Target: p.Target}
+		if err := testbed.WatchFormation(withoutTimeline, cl).ConfirmLeaders(ctx); err != nil {
+			return err
+		}
+		return serveCluster(ctx, o, cl, c, events.Emit, ready)
+	})
 }
 
 // withCluster starts a cluster and stops it after use. Unless cfg chooses a disk, the disks support every fault.
@@ -231,9 +236,11 @@ func withCluster(
 	cfg.Exe = o.Exe
 	cfg.Journal = journal
 	cfg.Ready = cmp.Or(o.Wait, cfg.Ready)
-	disk := testbed.DiskForAnyFault(o.Plan)
-	cfg.Disk = cmp.Or(cfg.Disk, disk.Disk)
-	cfg.Keep = disk.Keep
+	if cfg.Disk == "" {
+		disk := testbed.DiskForAnyFault(o.Plan)
+		cfg.Disk = disk.Disk
+		cfg.Keep = disk.Keep
+	}
 	cl, err := cluster.Up(ctx, cfg)
 	if err != nil {
 		return fmt.Errorf("start cluster: %w", err)

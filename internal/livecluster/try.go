@@ -3,6 +3,7 @@ package livecluster
 import (
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"brownout/internal/analysis/traffic"
 	"brownout/internal/sys/access"
 	"brownout/internal/target/kvapi"
+	"brownout/internal/target/program"
 	"brownout/internal/testbed"
 )
 
@@ -31,6 +33,7 @@ const (
 	StepLoad     = "load"    // the scenario's external load tool (workload.command) was run
 	StepTraffic  = "traffic" // whether the replicas exchange data
 	StepChecks   = "checks"  // what a run would have to check
+	StepRun      = "run"     // a run's own steps before its load
 )
 
 // A Step is one action or observation of "brownout try", which starts a scenario's cluster to test its configuration.
@@ -55,6 +58,10 @@ type TryResult struct {
 	Logs   map[string]string `json:"logs,omitempty"` // the end of each node's log; set only after a failure
 
 	Warnings []string `json:"warnings,omitempty"`
+	// CanSelectLeader is set if a timeline that selects the leader would find it.
+	CanSelectLeader bool `json:"can_select_leader,omitempty"`
+	// SuggestedRate is a rate that the store can serve, in operations per second, if the load's own is too high.
+	SuggestedRate float64 `json:"suggested_rate_per_s,omitempty"`
 }
 
 // suggestRemedy returns advice on what the user should check after a failure with err, given the steps that preceded
@@ -71,8 +78,10 @@ func suggestRemedy(err error, steps []Step) string {
 	step, isStep := errors.AsType[*cluster.StepError](err)
 	node, notReady := errors.AsType[*cluster.NotReadyError](err)
 	_, isClientSetup := errors.AsType[*kvapi.SetupError](err)
+	_, isLeaderUnknown := errors.AsType[*program.UnknownLeaderError](err)
+	_, isNoCluster := errors.AsType[*testbed.NoClusterError](err)
 	switch {
-	case access.IsRefused(err), isClientSetup: // the error already includes a remedy
+	case access.IsRefused(err), isClientSetup, isLeaderUnknown: // the error already includes a remedy
 	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
 		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
 			"can write to {data} and /tmp, and has to finish within target.start_timeout"
@@ -97,7 +106,7 @@ func suggestRemedy(err error, steps []Step) string {
 			"If it starts slowly, raise target.start_timeout"
 	case errors.Is(err, testbed.ErrNoPosition):
 		return "correct target.position: its answer has to be a number, such as the index of the last applied entry"
-	case failed(StepTraffic, ""):
+	case isNoCluster:
 		return traffic.Remedy
 	case failed(StepLoad, ""):
 		return "correct workload.command. To run it by hand: brownout up FILE, then brownout enter client"
@@ -109,6 +118,13 @@ func suggestRemedy(err error, steps []Step) string {
 			"last write. If the store needs a table, a stream or a user first, add a step to target.setup"
 	}
 	return ""
+}
+
+// suggestRate returns about a third of a capacity, rounded down to one significant digit.
+func suggestRate(capacity float64) float64 {
+	third := max(capacity/3, 1)
+	unit := math.Pow(10, math.Floor(math.Log10(third)))
+	return math.Floor(third/unit) * unit
 }
 
 // uniqueRoleAnswer returns the first status with a short, unknown role that no other node has, or the zero value.

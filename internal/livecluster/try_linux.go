@@ -39,6 +39,16 @@ const (
 	logTailLines     = 10
 )
 
+// A Rehearsal takes the steps of a run up to its load; see package session.
+type Rehearsal interface {
+	// Config returns the configuration with which a run would start the cluster.
+	Config() (cluster.Config, error)
+	// Prepare prepares the faults and connects the load's clients. profile is nil without a key-value API over HTTP.
+	Prepare(ctx context.Context, c *cluster.Cluster, profile *kvapi.Profile) error
+	// Shortfall returns the capacity that Prepare has measured if it is too low for the load, or else 0.
+	Shortfall() float64
+}
+
 // A trySession holds the state of one call of [TryScenario].
 type trySession struct {
 	StartOptions
@@ -47,19 +57,23 @@ type trySession struct {
 	warnings  []string
 
 	readableReplicas []string
+	apiProfile       *kvapi.Profile
+	canSelectLeader  bool
+	suggestedRate    float64
 
 	mu           sync.Mutex
 	steps        []Step
+	crashes      []crash
 	repeatCounts map[[2]string]int // number of consecutive steps with the same interpretation, keyed by step kind and node
 }
 
 // TryScenario implements "brownout try". It starts a plan's cluster, sends each operation of the workload or briefly
-// runs the load tool, and stops the cluster. It passes each step to show as it happens. The result is complete even if
-// TryScenario returns an error.
-func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResult, error) {
+// runs the load tool, rehearses the start of a run, and stops the cluster. It passes each step to show as it happens.
+// The result is complete even if TryScenario returns an error.
+func TryScenario(ctx context.Context, o StartOptions, rehearsal Rehearsal, show func(Step)) (TryResult, error) {
 	t := &trySession{StartOptions: o, startedAt: time.Now(), show: show, repeatCounts: map[[2]string]int{}}
-	cfg, err := testbed.ClusterConfig(o.Plan)
-	if err = cmp.Or(err, testbed.CheckCommandsExist(o.Plan)); err == nil {
+	cfg, err := rehearsal.Config()
+	if err == nil {
 		err = testbed.MakeRunDir(o.Dir, o.Plan)
 	}
 	if err != nil {
@@ -76,9 +90,6 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 	})
 	stopPolling := sync.OnceFunc(func() { stop(); watch.Wait(); t.showProbeReplies(nodes) })
 	cfg.Emit = t.showEvent
-	if p := o.Plan; p.Target.Disk == "" && !p.HurtsDisks() && !p.HasFileTriggers() && !p.Load.IsSteered() {
-		cfg.Disk = cluster.DiskPlain // as in a run of this scenario
-	}
 	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
 		stopPolling()
 		t.showStatuses(ctx, c)
@@ -87,18 +98,32 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 			sendLoad = t.runLoadTool
 		}
 		if err := t.watchTraffic(ctx, c, func() error { return sendLoad(ctx, c) }); err != nil {
+			return t.blameLeaderProbe(ctx, c, err)
+		}
+		if err := t.showLeader(ctx, c); err != nil {
 			return err
 		}
 		t.showPositions(ctx, c)
-		return t.showChecks(ctx, c)
+		if err := t.showChecks(ctx, c); err != nil {
+			return err
+		}
+		return cmp.Or(t.rehearse(ctx, c, rehearsal), t.reportCrashes())
 	})
 	stopPolling()
 	if err == nil {
-		return TryResult{OK: true, Steps: t.steps, Warnings: t.warnings}, nil
+		return TryResult{
+			OK:              true,
+			Steps:           t.steps,
+			Warnings:        t.warnings,
+			CanSelectLeader: t.canSelectLeader,
+			SuggestedRate:   t.suggestedRate,
+		}, nil
 	}
 	tried := TryResult{
-		Steps: t.steps, Error: err.Error(), Remedy: suggestRemedy(err, t.steps),
-		Logs: map[string]string{},
+		Steps:  t.steps,
+		Error:  testbed.ExplainDisagreement(o.Plan.Target, err).Error(),
+		Remedy: suggestRemedy(err, t.steps),
+		Logs:   map[string]string{},
 	}
 	for _, n := range nodes {
 		if tail := n.LogTail(logTailLines); tail != "" {
@@ -158,6 +183,7 @@ func (t *trySession) showEvent(e run.Event) {
 			t.addStep(Step{Kind: StepNode, Node: e.Node, Interpretation: "exited: " + cause}, nil)
 		} else {
 			t.addStep(Step{Kind: StepNode, Node: e.Node}, errors.New("exited: "+cause))
+			t.noteCrash(e, d.Restarted)
 		}
 	case run.StepDone:
 		t.addStep(Step{Kind: StepSetup, Node: e.Node, Interpretation: e.Text}, nil)
@@ -212,6 +238,8 @@ func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) err
 		t.addStep(Step{Kind: StepClient}, err)
 		return err
 	}
+
+	t.apiProfile = clients.apiProfile
 
 	client, err := clients.dial(ctx)
 	if err != nil {

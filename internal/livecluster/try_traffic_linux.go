@@ -7,19 +7,11 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/analysis/traffic"
 	"brownout/internal/testbed"
 )
 
-const (
-	// joinDelay is the pause before traffic counts. A node may ask to join, and be refused, just after it is ready.
-	joinDelay = 300 * time.Millisecond
-	// replicationTimeout is how long a leader may take to send anything to its replicas after a write.
-	replicationTimeout = 10 * time.Second
-	// heartbeatTimeout is how long to wait for traffic between replicas that may have nothing to exchange.
-	heartbeatTimeout    = 2 * time.Second
-	trafficPollInterval = 20 * time.Millisecond
-)
+// joinDelay is the pause before traffic counts. A node may ask to join, and be refused, just after it is ready.
+const joinDelay = 300 * time.Millisecond
 
 // watchTraffic calls sendLoad, and then shows whether the replicas have exchanged data. If they have not, that is an
 // error after a write to a leader, and a warning otherwise.
@@ -34,53 +26,39 @@ func (t *trySession) watchTraffic(ctx context.Context, c *cluster.Cluster, sendL
 		return context.Cause(ctx)
 	case <-time.After(joinDelay):
 	}
-	meter := testbed.StartTrafficMeter(c)
+	formation := testbed.WatchFormation(t.Plan, c)
 	if err := sendLoad(); err != nil {
 		return err
 	}
 
-	began := time.Now()
-	for tick := time.Tick(trafficPollInterval); ctx.Err() == nil; <-tick {
-		data, ok := meter.Read()
-		if !ok {
-			return nil
+	for _, set := range nodes.Sets() {
+		if !t.hasWrittenTo(nodes.InSet(set).Names()) {
+			continue
 		}
-		splits := traffic.Graph{Target: t.Plan.Target, Nodes: nodes, TrafficData: data}.Splits()
-		if len(splits) == 0 {
-			t.addStep(Step{Kind: StepTraffic, Interpretation: "the replicas exchange data"}, nil)
-			return nil
-		}
-
-		broken := slices.IndexFunc(splits, t.missesWrite)
-		if broken >= 0 && time.Since(began) > replicationTimeout {
-			err := fmt.Errorf("%s within %v of a write, so they formed no cluster", splits[broken], replicationTimeout)
+		if err := formation.ConfirmContact(ctx, set); err != nil {
 			t.addStep(Step{Kind: StepTraffic}, err)
 			return err
 		}
-		if broken < 0 && time.Since(began) > heartbeatTimeout {
-			t.warnOfSplits(splits)
-			return nil
-		}
+	}
+
+	splits, isMeasured := formation.AwaitContact(ctx, t.Plan.Target, testbed.HeartbeatTimeout, testbed.AnySplit)
+	if isMeasured && splits == nil {
+		t.addStep(Step{Kind: StepTraffic, Interpretation: "the replicas exchange data"}, nil)
+	}
+	for _, s := range splits {
+		seen := fmt.Sprintf("%s within %v", s, testbed.HeartbeatTimeout)
+		t.addStep(Step{Kind: StepTraffic, Interpretation: seen}, nil)
+		t.warnings = append(t.warnings, seen+"; if that holds for a whole run, a fault between them is inconclusive")
 	}
 	return context.Cause(ctx)
 }
 
-// missesWrite reports whether the split replica set has a leader and has acknowledged a write, which all of its
-// replicas should have received.
-func (t *trySession) missesWrite(split traffic.Split) bool {
+// hasWrittenTo reports whether one of the replicas has acknowledged a write.
+func (t *trySession) hasWrittenTo(replicas []string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	replicas := slices.Concat(split.Parts...)
-	return split.HasLeader && slices.ContainsFunc(t.steps, func(s Step) bool {
+	return slices.ContainsFunc(t.steps, func(s Step) bool {
 		return s.Kind == StepWrite && s.Error == "" && slices.Contains(replicas, s.Node)
 	})
-}
-
-func (t *trySession) warnOfSplits(splits []traffic.Split) {
-	for _, s := range splits {
-		seen := fmt.Sprintf("%s within %v", s, heartbeatTimeout)
-		t.addStep(Step{Kind: StepTraffic, Interpretation: seen}, nil)
-		t.warnings = append(t.warnings, seen+"; if that holds for a whole run, a fault between them is inconclusive")
-	}
 }

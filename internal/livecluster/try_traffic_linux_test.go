@@ -1,28 +1,29 @@
 package livecluster
 
-import (
-	"testing"
+import "testing"
 
-	"brownout/internal/analysis/traffic"
-)
-
-func TestTryRequiresTrafficOnlyAfterAWriteToALeader(t *testing.T) {
+func TestTryRequiresTrafficOnlyAfterAWriteToTheReplicas(t *testing.T) {
 	for _, tt := range []struct {
-		name      string
-		step      Step
-		hasLeader bool
-		want      bool
+		name string
+		step Step
+		want bool
 	}{
-		{"a write", Step{Kind: StepWrite, Node: "n1"}, true, true},
-		{"no leader", Step{Kind: StepWrite, Node: "n1"}, false, false},
-		{"a failed write", Step{Kind: StepWrite, Node: "n1", Error: "refused"}, true, false},
-		{"a write to another replica set", Step{Kind: StepWrite, Node: "n3"}, true, false},
-		{"a read", Step{Kind: StepRead, Node: "n1"}, true, false},
+		{"a write", Step{Kind: StepWrite, Node: "n1"}, true},
+		{"a failed write", Step{Kind: StepWrite, Node: "n1", Error: "refused"}, false},
+		{"a write to another replica set", Step{Kind: StepWrite, Node: "n3"}, false},
+		{"a read", Step{Kind: StepRead, Node: "n1"}, false},
 	} {
 		session := &trySession{steps: []Step{tt.step}}
-		split := traffic.Split{Parts: [][]string{{"n1"}, {"n2"}}, HasLeader: tt.hasLeader}
-		if got := session.missesWrite(split); got != tt.want {
-			t.Errorf("%s: missesWrite = %t, want %t", tt.name, got, tt.want)
+		if got := session.hasWrittenTo([]string{"n1", "n2"}); got != tt.want {
+			t.Errorf("%s: hasWrittenTo = %t, want %t", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestSuggestedRateIsARoundThirdOfTheCapacity(t *testing.T) {
+	for capacity, want := range map[float64]float64{0.5: 1, 29: 9, 186: 60, 911: 300} {
+		if got := suggestRate(capacity); got != want {
+			t.Errorf("capacity %v: got %v, want %v", capacity, got, want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ type generatedLoad struct {
 }
 
 // newGeneratedLoad starts the load generator.
-func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
+func newGeneratedLoad(ctx context.Context, s *session) (*generatedLoad, error) {
 	generator, err := workload.Start(ctx, s.Exe, s.cluster.ClientNetNS(), s.path(run.LoadLogFile), s.Short)
 	if err != nil {
 		return nil, fmt.Errorf("start load generator: %w", err)
@@ -65,10 +65,7 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 
 // Prepare connects the clients, verifies that the store accepts a write, preloads the keys and determines the rate.
 func (g *generatedLoad) Prepare(ctx context.Context) error {
-	if err := g.Dial(ctx, g.s.loadSpec()); err != nil {
-		return fmt.Errorf("create clients: %w", err)
-	}
-	if err := g.verifyFirstWrite(ctx); err != nil {
+	if err := g.connect(ctx); err != nil {
 		return err
 	}
 	if err := g.preload(ctx); err != nil {
@@ -81,6 +78,14 @@ func (g *generatedLoad) Prepare(ctx context.Context) error {
 		return err
 	}
 	return g.connectSpares(ctx)
+}
+
+// connect creates the clients, and verifies that the store accepts a write.
+func (g *generatedLoad) connect(ctx context.Context) error {
+	if err := g.Dial(ctx, g.s.loadSpec()); err != nil {
+		return fmt.Errorf("create clients: %w", err)
+	}
+	return g.verifyFirstWrite(ctx)
 }
 
 func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
@@ -141,6 +146,11 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 	if r := first.Refusal; r != nil {
 		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, timeout, r.Error,
 			s.lastLogLineSuffix(cmp.Or(r.Node, s.firstServingNode())))
+	}
+	if first.IsAcknowledged {
+		if err := s.confirmFormation(ctx); err != nil {
+			return err
+		}
 	}
 	if first.CanaryError != "" {
 		s.emitWarning("no canary keys were written, so writes that the load overwrote were not checked for loss (%s); "+

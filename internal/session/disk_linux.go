@@ -12,6 +12,19 @@ import (
 	"brownout/internal/testbed"
 )
 
+// configWithDisk returns the cluster's configuration with the disk setup that the run needs.
+func (s *session) configWithDisk() cluster.Config {
+	cfg, disk := s.config, s.diskConfig()
+	cfg.Disk = disk.Disk
+	cfg.Passthrough = disk.Passthrough
+	cfg.Trap = disk.Trap
+	cfg.Block = disk.Block
+	cfg.Loop = disk.Loop
+	cfg.Keep = disk.Keep
+	cfg.WatchFiles = disk.WatchFiles
+	return cfg
+}
+
 // diskConfig returns the disk setup for the nodes. slowfs, the FUSE file system that injects disk faults, slows a store
 // even while it is idle. So the nodes get the host's plain disk, unless the run needs more.
 func (s *session) diskConfig() cluster.Disk {

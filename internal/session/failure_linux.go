@@ -52,6 +52,7 @@ func (s *session) startCluster(ctx context.Context, cfg cluster.Config) error {
 	}
 	defer endMeasurement(nil)
 	s.cluster, err = cluster.Up(ctx, cfg)
+	err = testbed.ExplainDisagreement(s.Plan.Target, err)
 	// Do not blame the store if its replies have never matched the readiness probe, since the probe itself may be
 	// wrong. This doubt applies only to the first start: later, the probe is known to work.
 	if e, _ := errors.AsType[*cluster.NotReadyError](err); isStoreError(err) && !e.Unmatched && ctx.Err() == nil {

@@ -49,8 +49,13 @@ type recoveryVerifier interface {
 
 // newLoadSource returns the plan's load source, which has sent nothing yet.
 func (s *session) newLoadSource(ctx context.Context) (loadSource, error) {
-	if s.Plan.Load.Source().Adjustable {
-		return newGeneratedLoad(ctx, s)
+	if !s.Plan.Load.Source().Adjustable {
+		return &toolLoad{s: s}, nil
 	}
-	return &toolLoad{s: s}, nil
+
+	load, err := newGeneratedLoad(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	return load, nil
 }

@@ -118,18 +118,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer sysmon.Relax()()
 	o.NoStacks = o.NoStacks || o.Lean
 	s := &session{Options: o}
-	if s.config, err = testbed.ClusterConfig(o.Plan); err != nil {
-		return &testbed.TargetError{Err: s.withLocation(err)}
-	}
-	first := slices.IndexFunc(s.config.Groups, func(g cluster.Group) bool { return g.Serves })
-	if first < 0 {
-		return &testbed.TargetError{Err: errors.New("target: no node group serves clients")}
-	}
-	s.target = s.config.Groups[first].Target
-	if err := testbed.CheckCommandsExist(o.Plan); err != nil {
-		return &testbed.TargetError{Err: s.withLocation(err)}
-	}
-	if err := s.prepareActions(); err != nil {
+	if err := s.configure(); err != nil {
 		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	if s.Pair != nil && s.Plan.HasTriggers() {
@@ -196,6 +185,7 @@ type session struct {
 	// the store of the first node group that serves clients; the clients speak its protocol
 	target        cluster.Target
 	cluster       *cluster.Cluster
+	formation     *testbed.Formation
 	faultInjector *faults.Nemesis
 	load          loadSource
 	clock         clock.Clock
@@ -248,6 +238,24 @@ func (s *session) withLocation(err error) error {
 		return err
 	}
 	return s.Locate(err, s.Plan, s.Source)
+}
+
+// configure derives the cluster's configuration from the plan, and checks that this host has the scenario's programs.
+func (s *session) configure() (err error) {
+	if s.config, err = testbed.ClusterConfig(s.Plan); err != nil {
+		return err
+	}
+
+	first := slices.IndexFunc(s.config.Groups, func(g cluster.Group) bool { return g.Serves })
+	if first < 0 {
+		return errors.New("target: no node group serves clients")
+	}
+	s.target = s.config.Groups[first].Target
+
+	if err := testbed.CheckCommandsExist(s.Plan); err != nil {
+		return err
+	}
+	return s.prepareActions()
 }
 
 // createRunDir creates the run directory and all files that can be written before the cluster starts.
@@ -307,23 +315,16 @@ func (s *session) setup(ctx context.Context) error {
 		}
 	}
 	began := time.Now()
-	cfg, disk := s.config, s.diskConfig()
+	cfg := s.configWithDisk()
 	cfg.ID = s.Short
 	cfg.Dir = s.Dir
 	cfg.Exe = s.Exe
 	cfg.DisksFrom = s.DisksFrom
 	cfg.Journal = s.cleanupJournal
 	cfg.Emit = s.events.Emit
-	cfg.Disk = disk.Disk
-	cfg.Passthrough = disk.Passthrough
-	cfg.Trap = disk.Trap
-	cfg.Block = disk.Block
-	cfg.Loop = disk.Loop
-	cfg.Keep = disk.Keep
 	isSearch := s.Trials != nil && !s.Trials.MeasureLatency()
 	cfg.Parallel = isSearch
 	cfg.ResetClients = isSearch
-	cfg.WatchFiles = disk.WatchFiles
 	cfg.LeanDisk = s.Lean
 	if s.Lean {
 		cfg.Unplaced = "the clusters of a search share all CPUs"
@@ -334,6 +335,10 @@ func (s *session) setup(ctx context.Context) error {
 		return fmt.Errorf("start cluster: %w", err)
 	}
 	if err := s.prepareClients(ctx); err != nil {
+		return err
+	}
+	s.formation = testbed.WatchFormation(s.Plan, s.cluster)
+	if err := s.formation.ConfirmLeaders(ctx); err != nil {
 		return err
 	}
 	if err := s.recordRedisSlots(); err != nil {
@@ -371,12 +376,22 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.listChecks(ctx); err != nil || s.Lean {
 		return err
 	}
-	if !mayStartOtherPrograms(s.Plan) { // only now, since the first requests may have loaded a library
-		if err := s.faultInjector.CheckNames(s.Plan.Faults); err != nil {
-			return &testbed.TargetError{Err: s.withLocation(err)}
-		}
+	if err := s.checkFunctionNames(); err != nil {
+		return err
 	}
 	telemetry.AwaitWriteback(ctx)
+	return nil
+}
+
+// checkFunctionNames tests that the nodes have the functions that the faults name. The first requests must precede it,
+// since they may load a library.
+func (s *session) checkFunctionNames() error {
+	if mayStartOtherPrograms(s.Plan) {
+		return nil
+	}
+	if err := s.faultInjector.CheckNames(s.Plan.Faults); err != nil {
+		return &testbed.TargetError{Err: s.withLocation(err)}
+	}
 	return nil
 }
 
@@ -596,7 +611,9 @@ func (s *session) runTimeline(ctx context.Context) error {
 	err := g.Wait()
 	if s.steering != nil {
 		s.Plan = s.actualPlan // the time that the nodes get to recover depends on the faults
-		s.steering.awaitReplicaTraffic(ctx, traffic)
+	}
+	if s.steering != nil || errors.Is(err, errStoppedAtViolation) {
+		s.awaitReplicaTraffic(ctx, traffic)
 	}
 
 	if d, ok := traffic.Read(); ok {

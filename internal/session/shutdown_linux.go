@@ -24,7 +24,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(err))
 		}
 	}
-	if e, refused := testbed.ClientRefusedEvent(cause); refused && !s.stepFailed {
+	if e, refused := testbed.RefusalEvent(cause); refused && !s.stepFailed {
 		s.events.Emit(e)
 	} else if !s.stepFailed {
 		failed(cause) // record the cause before any errors that follow from it

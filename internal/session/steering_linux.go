@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"brownout/internal/analysis/traffic"
 	"brownout/internal/clock"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
@@ -152,23 +151,6 @@ func (st *steering) saveTimeline() error {
 		return nil
 	}
 	return testbed.WriteFile(s.path(run.TimelineFile), scenario)
-}
-
-// awaitReplicaTraffic waits until the replicas have exchanged data. A short test may end between two heartbeats, and the
-// replicas would then seem to have formed no cluster.
-func (st *steering) awaitReplicaTraffic(ctx context.Context, meter *testbed.TrafficMeter) {
-	target := st.s.Plan.Target
-	heartbeatTimeout := 10 * time.Second
-	if !target.Layout().HasLeader() { // the replicas may be independent
-		heartbeatTimeout = 2 * time.Second
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
-	defer cancel()
-	st.s.pollUntil(ctx, nodePollInterval, func() bool {
-		data, ok := meter.Read()
-		return !ok || traffic.Graph{Target: target, Nodes: target.Layout(), TrafficData: data}.Splits() == nil
-	})
 }
 
 // steeredPhases returns the phases of a steered run. The fault phase lasts from the first step to the end of the last

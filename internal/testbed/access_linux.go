@@ -64,7 +64,8 @@ func PrepareClients(
 	to := clusterForSupervisor(p, c, entry)
 	leaders := c.Leaders()
 	isLeader := func(e workload.Endpoint) bool { return slices.Contains(leaders, e.Node) }
-	if i := slices.IndexFunc(to.Endpoints, isLeader); i > 0 { // A follower may refuse writes.
+	if i := slices.IndexFunc(to.Endpoints, isLeader); i >= 0 { // A follower may refuse writes.
+		opt.IsLeaderFirst = true
 		to.Endpoints = slices.Concat(to.Endpoints[i:], to.Endpoints[:i])
 	}
 	return kvapi.Prepare(ctx, to, p, opt)
@@ -81,11 +82,18 @@ func clusterForSupervisor(p *plan.Plan, c *cluster.Cluster, entry ClientTarget) 
 	}
 }
 
-// ClientRefusedEvent returns the event for a refused login or certificate, or for a store that cannot serve the
-// client's requests. ok is false for any other error.
-func ClientRefusedEvent(err error) (_ run.Event, ok bool) {
+// RefusalEvent returns the event for a cluster that runs, but with which the load cannot start: a login or a
+// certificate was refused, the store cannot serve the client's requests, the replicas formed no cluster, or their leader
+// is unknown. ok is false for any other error.
+func RefusalEvent(err error) (_ run.Event, ok bool) {
 	if e, ok := errors.AsType[*kvapi.SetupError](err); ok {
 		return run.Event{Type: run.StepFailed, Kind: run.ClientStep, Text: e.Error()}, true
+	}
+	if e, ok := errors.AsType[*NoClusterError](err); ok {
+		return run.Event{Type: run.StepFailed, Kind: string(run.NoCluster), Text: e.Error()}, true
+	}
+	if e, ok := errors.AsType[*program.UnknownLeaderError](err); ok {
+		return run.Event{Type: run.StepFailed, Kind: run.LeaderStep, Text: e.Error()}, true
 	}
 	e, ok := errors.AsType[*access.RefusedError](err)
 	if !ok {

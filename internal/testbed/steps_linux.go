@@ -16,7 +16,7 @@ import (
 //   - a probe that cannot run, or whose reply does not match
 //   - an auxiliary node, such as a proxy, that is not ready
 func StepFailureEvent(t plan.Target, err error) (_ run.Event, ok bool) {
-	if e, ok := ClientRefusedEvent(err); ok {
+	if e, ok := RefusalEvent(err); ok {
 		return e, true
 	}
 	if e, ok := errors.AsType[*cluster.StepError](err); ok {

@@ -26,6 +26,8 @@ const (
 	sampleWindow = 500 * time.Millisecond
 	// calibrationTimeLimit is the time after which the search begins no further sample.
 	calibrationTimeLimit = time.Minute
+	// shortCalibrationTimeLimit replaces it with [Spec.EnoughCapacity].
+	shortCalibrationTimeLimit = 3 * time.Second
 	// closeTimeLimit is the time after which the remaining extra clients are closed without a pause.
 	closeTimeLimit = 3 * time.Second
 )
@@ -60,11 +62,18 @@ func (p *pool) calibrate(ctx context.Context) (run.Capacity, error) {
 	c.search.restrict(p.maxSize())
 	defer c.closeExtras(ctx)
 
+	enough := p.spec.EnoughCapacity
 	end := time.Now().Add(calibrationTimeLimit)
+	if enough > 0 {
+		end = time.Now().Add(shortCalibrationTimeLimit)
+	}
 	for n := c.search.next(); n > 0 && time.Now().Before(end); n = c.search.next() {
 		c.measureLevel(ctx, n)
 		if err := context.Cause(ctx); err != nil {
 			return run.Capacity{}, err
+		}
+		if enough > 0 && c.search.result().PerS >= enough {
+			break
 		}
 	}
 

@@ -26,8 +26,9 @@ func NewTryCommand() *cobra.Command {
 		Short: "Start a scenario's cluster once and show each step (root)",
 		Long: `Start the cluster of a scenario, show each node's commands and each new answer
 to the ready and leader probes, send each operation of the workload (or run
-workload.command for 2 s), and stop. No fault is injected, and the file needs no
-timeline. Use it to get a new target to work.
+workload.command for 2 s), take a run's own steps up to its load, and stop. No
+fault is injected, and the file needs no timeline. Use it to get a new target to
+work: if it passes, a run can start.
 
 A terminal shows each step as it happens. In a file or a pipe, the result comes
 first, and the steps follow it.

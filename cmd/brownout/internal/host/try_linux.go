@@ -9,8 +9,10 @@ import (
 
 	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/livecluster"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/session"
 	"brownout/internal/undo/outputdir"
 	"brownout/scenarios"
 )
@@ -20,6 +22,9 @@ import (
 func runTry(ctx context.Context, o *console.Output, file string, opt UpOptions) (err error) {
 	opt.SendsLoad = true
 	p, source, err := LoadClusterPlan(file, opt)
+	if err == nil {
+		err = checkAsRun(file, opt, p)
+	}
 	if err != nil {
 		return &console.UsageError{Err: err}
 	}
@@ -47,7 +52,8 @@ func runTry(ctx context.Context, o *console.Output, file string, opt UpOptions) 
 		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.WrappedErrOut(),
 	}
 	showsStepsLive := !o.JSON && console.IsTerminal(os.Stderr)
-	tried, err := livecluster.TryScenario(ctx, so, func(s livecluster.Step) {
+	rehearsal := session.NewRehearsal(session.Options{Plan: p, Dir: dir, Short: so.Short, Exe: selfExe})
+	tried, err := livecluster.TryScenario(ctx, so, rehearsal, func(s livecluster.Step) {
 		if showsStepsLive {
 			printStep(o.ErrOut, s, o.ErrOutWidth)
 		}
@@ -83,6 +89,21 @@ func runTry(ctx context.Context, o *console.Output, file string, opt UpOptions) 
 	}
 	if err != nil {
 		return &console.SilentError{Code: run.Inconclusive.ExitCode()}
+	}
+	if !o.JSON {
+		printNextSteps(o.Out, file, opt.AllOverrides(), p, tried)
+	}
+	return nil
+}
+
+// checkAsRun returns the errors for which a run would refuse the file. A file may still lack its client, because an
+// author first gets the nodes to start.
+func checkAsRun(file string, opt UpOptions, p *plan.Plan) error {
+	if program := p.Target.ReplicaProgram(); program != nil && len(program.Client) == 0 {
+		return nil
+	}
+	if _, _, err := scenarios.LoadForSearch(file, opt.OverridesWithSeed()); !errors.Is(err, plan.ErrSteered) {
+		return err
 	}
 	return nil
 }
