@@ -111,6 +111,9 @@ func (opt *profileOptions) newDesign(ctx context.Context) (_ *profile.Design, er
 		return nil, &console.UsageError{Err: err}
 	}
 	console.WarnOnce(d.Scenario.Warnings.Lines())
+	if p, err := scenarios.ResolveBrief(d.Scenario, 0, console.Version); err == nil { // The design has validated it.
+		warnOfUnknownLeader(p)
+	}
 	if opt.DryRun {
 		return d, nil
 	}

@@ -122,6 +122,7 @@ func newFaultSearch(
 		return nil, &console.UsageError{Err: err}
 	}
 	console.WarnOnce(p.Warnings)
+	warnOfUnknownLeader(p)
 	o.Term.Details = opt.Details
 	live := console.NewProgressPrinter(o, "")
 	s := &faultSearch{
@@ -327,5 +328,13 @@ func (s *faultSearch) printStart(o *console.Output, seed uint64, runs int, befor
 	}
 	if len(before.Violations) > 0 && !s.ContinueAfterFinding {
 		fmt.Fprintf(o.WrappedErrOut(), "%s already has a finding; add --collect to continue\n", s.Dir)
+	}
+}
+
+// warnOfUnknownLeader tells the author of a replicated store whose file needs no leader that none will be used.
+func warnOfUnknownLeader(p *plan.Plan) {
+	if p.HasOwnKeyValueCluster() && !p.Target.Layout().HasLeader() && p.Target.ReplicaProgram().Leaders == "" {
+		console.WarnOnce([]string{"no fault will select a leader, because the file names none; set target.leader, " +
+			"or target.leaders: one if only the leader accepts writes, or target.leaders: none"})
 	}
 }
