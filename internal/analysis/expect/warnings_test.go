@@ -115,3 +115,14 @@ func TestWarningCitesTheFlagForAnExpectationFromAnOverride(t *testing.T) {
 		t.Errorf("warnings %q, want one that begins with --set", got)
 	}
 }
+
+func TestStaleReadsConflictOnlyWithTheExpectationLinearizable(t *testing.T) {
+	for expectation, conflicts := range map[string]bool{"linearizable": true, "no acknowledged write is lost": false} {
+		p := &plan.Plan{Expect: []plan.Expectation{{Text: expectation}}}
+		p.Target.Program = &plan.Program{Guarantees: map[string]string{"consistency": plan.StaleReads}}
+
+		if remedy := StaleReadsConflict(p); (remedy != "") != conflicts {
+			t.Errorf("%s: the remedy is %q, want one: %t", expectation, remedy, conflicts)
+		}
+	}
+}

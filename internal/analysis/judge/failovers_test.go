@@ -111,5 +111,8 @@ func TestFaultOnAStoreThatHadStoppedForGoodIsNoPass(t *testing.T) {
 
 		got := cmp.Or(experiment.FindFaultAfterCollapse(j.rec, j.res).Reason, run.AllChecksPassed)
 		judgetest.AssertEqual(t, tt.name, got, tt.want)
+
+		j.res.Progress.Verdict = findings.Unknown
+		judgetest.AssertEqual(t, tt.name+", if in doubt", experiment.FindFaultAfterCollapse(j.rec, j.res).Why, "")
 	}
 }

@@ -238,3 +238,23 @@ func TestViolationAmongReplicasWithoutContactIsInconclusive(t *testing.T) {
 		judgetest.AssertEqual(t, tt.name, mustJudge(t, r.files(t)).Reason, tt.want)
 	}
 }
+
+// A result must not accuse the store in a part, if its verdict does not.
+func TestNoPartOfAResultFailsIfTheReplicasFormedNoCluster(t *testing.T) {
+	const staleRead = 99 // before the fault
+	r := newHealthyRun()
+	r.plan.Target.Program = &plan.Program{}
+	r.ops[staleRead].Result = r.ops[5].Value
+	data := run.TrafficData{SentTo: map[string][]string{"client": {"n1", "n2", "n3"}}, ConnectedTo: map[string][]string{}}
+	r.addEvent(run.Event{T: 12 * s, Type: run.TrafficReport, Data: run.Pack(data)})
+
+	res := mustJudge(t, r.files(t))
+	linearizable := res.Expectations[0]
+	judgetest.AssertEqual(t, "the expectation's verdict", linearizable.Verdict, run.Inconclusive)
+	judgetest.AssertEqual(t, "the expectation's reason", linearizable.Reason, run.NoCluster)
+	judgetest.AssertEqual(t, "the consistency", res.Consistency.Verdict, "unknown")
+	judgetest.AssertEqual(t, "the violations", len(res.Consistency.Violations), 0)
+	judgetest.AssertEqual(t, "the check that is blamed", res.WhyParts.Check, "")
+	judgetest.AssertEqual(t, "the durability, which found no loss", res.Durability.Verdict, "ok")
+	judgetest.AssertEqual(t, "the warnings, which need not repeat the reason", len(res.Warnings), 0)
+}
