@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
@@ -64,12 +65,24 @@ func describeStaleRead(v run.Conflict) string {
 	if read.Result != nil {
 		found = "the older " + formatValue(terms, read.Result, true)
 	}
-	when := "at " + FormatRunTime(read.Call)
-	if FormatRunTime(read.Call) == FormatRunTime(write.Return) {
-		when = FormatDuration(read.Call-write.Return) + " later"
-	}
+	when := describeReplyTime(read, write.Return)
 	return joinNonEmpty(": ", v.Key, fmt.Sprintf("%s acknowledged%s at %s; %s returned %s %s",
 		written, withLabel(" by ", write.Node), FormatRunTime(write.Return), cmp.Or(read.Node, "a read"), found, when))
+}
+
+// describeReplyTime dates a read by its reply, because the node may have become the leader only after the call. The call
+// of a slow read is given too, since it proves that the read began after the write's acknowledgement.
+func describeReplyTime(read *history.Op, acknowledgedAt int64) string {
+	const slowRead = int64(100 * time.Millisecond)
+
+	switch reply := FormatRunTime(read.Return); {
+	case read.Return-read.Call >= slowRead:
+		return fmt.Sprintf("at %s, to a read sent at %s", reply, FormatRunTime(read.Call))
+	case reply == FormatRunTime(acknowledgedAt):
+		return FormatDuration(read.Return-acknowledgedAt) + " later"
+	default:
+		return "at " + reply
+	}
 }
 
 // DescribeLostWriteCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
