@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/analysis/judge/internal/suspects"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -19,6 +20,19 @@ func withPowerLossModelNote(v run.Verdict, f findings.Finding, faults []run.Faul
 		f.Why = findings.JoinReasons(f.Why, describePowerLossModel(faults))
 	}
 	return f
+}
+
+// suspectFaults returns the faults that can have lost the data that the verdict is about.
+func (j *judgement) suspectFaults(chosen candidate) []run.Fault {
+	faults := faultsBeforeViolation(j.res)
+	if chosen.verdict != run.Violation {
+		return suspects.OfFailure(j.rec.Events, j.res.Progress, chosen.Reason, faults)
+	}
+
+	if i := slices.IndexFunc(j.checks, func(c run.Check) bool { return c.Verdict == run.Violation }); i >= 0 {
+		return suspects.OfViolation(j.rec, j.res, j.checks[i].Name, faults)
+	}
+	return faults
 }
 
 // faultsBeforeViolation returns the faults that started before a run's first violation, or all faults if the time of

@@ -166,3 +166,31 @@ func TestPowerLossesAreDescribedTogether(t *testing.T) {
 		judgetest.AssertEqual(t, tt.name, describePowerLossModel(tt.faults), tt.want)
 	}
 }
+
+func TestPowerLossIsNamedOnlyBetweenTheWriteAndTheReadThatMissedIt(t *testing.T) {
+	// The power loss lasts from 5 s to 8 s.
+	for name, tt := range map[string]struct {
+		staleRead   int // the index of an operation; there are 50 per second
+		stopsWrites bool
+		isNamed     bool
+	}{
+		"the write came before it": {staleRead: 450, stopsWrites: true, isNamed: true},
+		"the write came after it":  {staleRead: 450},
+		"the read came before it":  {staleRead: 99},
+	} {
+		r := newHealthyRun()
+		r.plan.Faults[0].Kind = "power.loss"
+		r.event(run.FaultFired).Kind = "power.loss"
+		r.event(run.FaultMeasured).Measured = map[string]any{"strict_only_n": 0.0, "default_lost_n": 1.0}
+		read := &r.ops[tt.staleRead]
+		read.Result = r.ops[tt.staleRead-10].Value
+		if tt.stopsWrites {
+			read.Result = r.ops[5].Value
+			r.ops = append(r.ops[:240:240], *read)
+		}
+
+		res := mustJudge(t, r.files(t))
+		judgetest.AssertEqual(t, name, res.Verdict, run.Violation)
+		judgetest.AssertEqual(t, name+": "+res.Why, strings.Contains(res.Why, "the power loss"), tt.isNamed)
+	}
+}

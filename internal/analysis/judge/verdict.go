@@ -95,7 +95,7 @@ func (j *judgement) rankCandidates(store storeFailures) []candidate {
 // setVerdict stores the verdict and its reason, both as a sentence and in parts.
 func (j *judgement) setVerdict(chosen candidate) {
 	res := j.res
-	note := withPowerLossModelNote(chosen.verdict, findings.Finding{Reason: chosen.Reason}, faultsBeforeViolation(res))
+	note := withPowerLossModelNote(chosen.verdict, findings.Finding{Reason: chosen.Reason}, j.suspectFaults(chosen))
 	note = withIgnoredComposeKeys(j.rec, note)
 
 	res.Verdict = chosen.verdict

@@ -1,0 +1,44 @@
+package suspects
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestPowerLossIsASuspectOnlyIfTheStoreDidNotRestartFromIt(t *testing.T) {
+	const s = int64(1e9)
+	powerLoss := run.Fault{Kind: "power.loss", Nodes: []string{"n1"}, Start: 2 * s, End: 3 * s}
+	started := run.Event{T: 3 * s, Type: run.NodeStarted, Node: "n1"}
+	ready := run.Event{T: 3 * s, Type: run.NodeReady, Node: "n1"}
+	exit := func(node string, at int64, data run.ExitData) run.Event {
+		return run.Event{T: at, Type: run.NodeExited, Node: node, Data: run.Pack(data)}
+	}
+	crash := func(node string, at int64) run.Event { return exit(node, at, run.ExitData{ExitCode: 2}) }
+	planned := exit("n1", 2*s, run.ExitData{Expected: true})
+
+	for name, tt := range map[string]struct {
+		reason    run.Reason
+		events    []run.Event
+		stall     run.Progress
+		isSuspect bool
+	}{
+		"a crash before it":        {run.NodeEnded, []run.Event{crash("n1", s), started, ready}, run.Progress{}, false},
+		"a crash at the restart":   {run.NodeEnded, []run.Event{started, ready, crash("n1", 4*s)}, run.Progress{}, true},
+		"a crash of another node":  {run.NodeEnded, []run.Event{started, ready, crash("n2", 4*s)}, run.Progress{}, false},
+		"a crash much later":       {run.NodeEnded, []run.Event{planned, started, ready, crash("n1", 9*s)}, run.Progress{}, false},
+		"a crash in a slow start":  {run.NodeEnded, []run.Event{started, crash("n1", 9*s), ready}, run.Progress{}, true},
+		"never ready":              {run.NotRecovered, []run.Event{started}, run.Progress{}, true},
+		"a hang from then on":      {run.Hang, []run.Event{started, ready}, run.Progress{Start: 3 * s, End: 9 * s}, true},
+		"no recovery from then on": {run.NotRecovered, []run.Event{started, ready}, run.Progress{Start: 2 * s, End: 9 * s}, true},
+		"a later hang":             {run.Hang, []run.Event{started, ready}, run.Progress{Start: 5 * s, End: 11 * s}, false},
+		"an earlier hang":          {run.Hang, []run.Event{started, ready}, run.Progress{End: 2 * s}, false},
+		"a stall and a data race":  {run.DataRace, []run.Event{started, ready}, run.Progress{Start: 3 * s, End: 9 * s}, false},
+		"a check of the data":      {run.CheckFailed, []run.Event{started, ready}, run.Progress{}, true},
+	} {
+		got := OfFailure(tt.events, tt.stall, tt.reason, []run.Fault{powerLoss})
+		if isSuspect := len(got) == 1; isSuspect != tt.isSuspect {
+			t.Errorf("%s: the power loss is a suspect: %t, want %t", name, isSuspect, tt.isSuspect)
+		}
+	}
+}
