@@ -22,12 +22,6 @@ const (
 	trafficPollInterval = 20 * time.Millisecond
 )
 
-// A NoClusterError reports replicas that have not formed one cluster before any fault. The scenario may be at fault as
-// well as the store.
-type NoClusterError struct{ Evidence string }
-
-func (e *NoClusterError) Error() string { return "the replicas formed no cluster: " + e.Evidence }
-
 // ExplainDisagreement returns a [NoClusterError] if err says that the nodes of a user's program were ready after their
 // first start, but agreed on no leader. It returns any other error unchanged.
 func ExplainDisagreement(t plan.Target, err error) error {

@@ -19,6 +19,11 @@ var leaderWords = []string{"leader", "master", "primary", "leading", "active", "
 // LeaderExamples shows the usual forms of target.leader, for a remedy.
 const LeaderExamples = `leader: {log: "became leader"} or leader: {http: ":8080/status", field: state}`
 
+// An UnknownLeaderError reports that the scenario gives brownout no way to tell the leader from its followers.
+type UnknownLeaderError struct{ Why, Remedy string }
+
+func (e *UnknownLeaderError) Error() string { return e.Why + "; " + e.Remedy }
+
 // parseRole interprets the response of nodes[self] to the leader probe. The response is a role, or the leader's name,
 // number or address.
 func parseRole(answer string, self int, nodes []NodeInfo) (role, leader string) {

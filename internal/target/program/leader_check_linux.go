@@ -11,11 +11,6 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-// An UnknownLeaderError reports that the scenario gives brownout no way to tell the leader from its followers.
-type UnknownLeaderError struct{ Why, Remedy string }
-
-func (e *UnknownLeaderError) Error() string { return e.Why + "; " + e.Remedy }
-
 // InfersLeader reports whether n's role comes from logs or from test writes, and not from the node's own answer.
 func InfersLeader(n *cluster.Node) bool {
 	t := programOf(n)
