@@ -30,6 +30,9 @@ func (m *stateMeter) waitIncrease(now, before measurement) float64 {
 
 const clientRTTName = "round-trip time to the clients"
 
+// gcPauseName is the name of the meter for the time in which a collector stopped the world.
+const gcPauseName = "GC pause time"
+
 // stateMeters lists all meters. For each state, the meter that measures it most directly comes first. The waits from
 // the meters of one state are summed.
 var stateMeters = []stateMeter{
@@ -60,7 +63,7 @@ var stateMeters = []stateMeter{
 		explanation: "its threads were runnable while other processes held the CPUs", read: readRunQueueWait,
 	},
 	{
-		state: run.InGC, name: "GC pause time", unit: "share", explanation: "GC stopped the world",
+		state: run.InGC, name: gcPauseName, unit: "share", explanation: "GC stopped the world",
 		read: func(w nodePeriod) measurement {
 			sampled := largestWait(w.readStacks("off.gc", stallWait), w.readStacks(kindHeldInGC, stallWait))
 			return firstKnown(w.readStall("runtime.gc_pause_ns"), sampled)

@@ -23,7 +23,7 @@ func (o *Observations) findTriggers(f *finding) []*causes.Trigger {
 func (f *finding) annotate(triggers []*causes.Trigger) {
 	t := &f.table
 	for _, trigger := range triggers {
-		if f.addFailoverToExit(trigger) {
+		if f.addFailoverToItsCause(trigger) {
 			continue
 		}
 
@@ -53,20 +53,29 @@ func (f *finding) annotate(triggers []*causes.Trigger) {
 	}
 }
 
-// addFailoverToExit gives the time of a failover to the row of the exit that caused it, and reports whether it did.
-// Clients wait for the failover even if the old leader is back before it ends.
-func (f *finding) addFailoverToExit(trigger *causes.Trigger) bool {
+// addFailoverToItsCause gives the time of a failover to the row of what stopped the old leader, and reports whether it
+// did. The election is only how that outage ended. Clients wait for it even if the old leader is back before it ends.
+func (f *finding) addFailoverToItsCause(trigger *causes.Trigger) bool {
 	t := &f.table
-	exits := rowsWhere(t.rows, func(r *row) bool {
-		return r.state == run.Exited && r.node == trigger.Node && r.trigger == nil && r.isCause
+	stops := rowsWhere(t.rows, func(r *row) bool {
+		hasExited := trigger.Culprit == run.CulpritDown && r.state == run.Exited
+		wasStalled := trigger.Culprit == run.CulpritElection && r.isLongGCPause()
+		return (hasExited || wasStalled) && r.node == trigger.Node && r.trigger == nil && r.isCause
 	})
-	isFailover := trigger.Culprit == run.CulpritDown && slices.Contains(trigger.States, run.Unexplained)
-	if !isFailover || len(exits) == 0 {
+	if len(stops) == 0 || !slices.Contains(trigger.States, run.Unexplained) {
 		return false
 	}
 
-	exits[0].ns += t.unattributed()
+	stops[0].ns += t.unattributed()
 	return true
+}
+
+// isLongGCPause reports whether the collector stopped a node for most of the time in which its row stood out. If short
+// pauses lead to an election, the election timeout is at fault.
+func (r *row) isLongGCPause() bool {
+	const minPauseShare = 0.5
+	isLong := func(s run.Signal) bool { return s.Name == gcPauseName && s.Now >= minPauseShare }
+	return slices.ContainsFunc(r.signals, isLong)
 }
 
 // slowDeviceLatency is the latency of an fsync, in ns, that no load explains.
