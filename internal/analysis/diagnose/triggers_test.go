@@ -29,5 +29,6 @@ func TestFailoverGoesToTheGCPauseThatStoppedTheLeader(t *testing.T) {
 
 		f.annotate([]*causes.Trigger{election})
 		assertEqual(t, name, gc.ns, tt.wantGCTime)
+		assertEqual(t, name+": the election has a row", len(f.table.rows) > 1, tt.wantGCTime != outage)
 	}
 }

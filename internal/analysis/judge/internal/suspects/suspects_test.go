@@ -3,6 +3,8 @@ package suspects
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -39,6 +41,35 @@ func TestPowerLossIsASuspectOnlyIfTheStoreDidNotRestartFromIt(t *testing.T) {
 		got := OfFailure(tt.events, tt.stall, tt.reason, []run.Fault{powerLoss})
 		if isSuspect := len(got) == 1; isSuspect != tt.isSuspect {
 			t.Errorf("%s: the power loss is a suspect: %t, want %t", name, isSuspect, tt.isSuspect)
+		}
+	}
+}
+
+func TestSuspectsOfAViolationFollowTheWriteThatItsCheckMissed(t *testing.T) {
+	const early, late = 1, 2 // the IDs of two writes
+	rec := &record.Record{MeasuredOps: &history.Table{}, BackgroundOps: &history.Table{}}
+	t.Cleanup(func() { rec.MeasuredOps.Close() })
+	rec.MeasuredOps.Add(&history.Op{ID: early, Kind: history.Put, Outcome: history.OK, Return: 10})
+	rec.MeasuredOps.Add(&history.Op{ID: late, Kind: history.Put, Outcome: history.OK, Return: 40})
+	between := []run.Fault{{Start: 20, End: 30}}
+
+	for _, tt := range []struct {
+		check           string
+		lost, overtaken int64
+		wantSuspects    int
+	}{
+		{run.DurableCheck, early, late, 1},
+		{run.DurableCheck, late, early, 0},
+		{run.LinearizableCheck, late, early, 1},
+		{run.LinearizableCheck, early, late, 0},
+		{"another check", late, late, 1},
+	} {
+		res := &run.Result{}
+		res.Durability.Lost = []run.LostWrite{{Op: tt.lost}}
+		res.Consistency.Violations = []run.Conflict{{Overtaken: &run.Overtaken{Write: tt.overtaken}}}
+
+		if got := OfViolation(rec, res, tt.check, between); len(got) != tt.wantSuspects {
+			t.Errorf("%+v: got %d suspects", tt, len(got))
 		}
 	}
 }
