@@ -85,6 +85,8 @@ type Loss struct {
 	Default int `json:"default,omitempty"`
 	// Unsynced lists the paths of the store's files that lost bytes.
 	Unsynced []string `json:"unsynced,omitempty"`
+	// MaxAge is the age of the oldest change of the store that was rolled back. It is 0 after a torn write.
+	MaxAge time.Duration `json:"max_age_ns,omitempty"`
 	// StrictOnly lists the paths that the strict durability model rolled back and that the default model keeps.
 	StrictOnly []string `json:"strict_only,omitempty"`
 	// Zeroed lists the paths of the store's files whose lost end was replaced with zeros.
@@ -250,18 +252,21 @@ func (j *journal) expire() {
 // losePower rolls back everything that is not durable. The files must not be in use, and the journal cannot be used
 // afterwards.
 func (j *journal) losePower(strict bool) (loss Loss, err error) {
+	now := time.Since(j.epoch)
 	j.expire()
 	var errs []error
 	for _, u := range j.files {
 		if len(u.generations) == 0 || u.isUnlinked() {
 			continue
 		}
+		age := now - u.generations[0].startTime
 		lost, err := j.rollBack(u, &loss, u.undoAll)
 		errs = append(errs, err)
 		loss.Files++
 		loss.Bytes += uint64(lost)
 		if lost > 0 && u.nodeOwned {
 			loss.Own++
+			loss.MaxAge = max(loss.MaxAge, age)
 			if name, ok := j.nameOf(u); ok {
 				loss.Unsynced = append(loss.Unsynced, name)
 			}
@@ -273,6 +278,9 @@ func (j *journal) losePower(strict bool) (loss Loss, err error) {
 	loss.Default = loss.Own + len(changedPaths(undone))
 	if strict {
 		undone, loss.StrictOnly = j.nameChanges, changedPaths(j.nameChanges[:n])
+	}
+	if len(undone) > 0 {
+		loss.MaxAge = max(loss.MaxAge, now-undone[0].recordedAt)
 	}
 	loss.Names = len(undone)
 	loss.Own += len(undone)

@@ -194,3 +194,24 @@ func firstDifference(a, b []byte) int {
 	}
 	return min(len(a), len(b))
 }
+
+func TestPowerLossReportsTheAgeOfTheOldestChangeThatItDiscards(t *testing.T) {
+	const wait = 20 * time.Millisecond
+	m := newTestMount(t, "")
+	m.send(serverRequest{Arm: true})
+	f := createFile(t, m.path("f"))
+	if err := errors.Join(errOnly(f.WriteString("synced")), f.Sync()); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(wait)
+
+	beforeWrite := time.Now()
+	if _, err := f.WriteString("lost"); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(wait)
+
+	if age := m.losePower(-1).MaxAge; age < wait || age > time.Since(beforeWrite) {
+		t.Errorf("the age is %v, want %v to %v", age, wait, time.Since(beforeWrite))
+	}
+}

@@ -73,6 +73,13 @@ const (
 	ZeroedFilesKey   = "zeroed_n"
 )
 
+// Keys in [Fault.Measured] of a power loss, for the store's files that lost bytes, and for the age of the oldest change
+// that was lost. Older runs lack the age.
+const (
+	UnsyncedFilesKey = "unsynced_files"
+	LostDataAgeKey   = "lost_age_ns"
+)
+
 // Keys in [Fault.Measured] of a fault that delays a function.
 const (
 	FunctionKey       = "function"           // the whole name

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/run"
@@ -35,6 +36,7 @@ type powerNode struct {
 type storeLoss struct {
 	Own, Default                          int
 	WrittenBack                           uint64
+	MaxAge                                time.Duration
 	Unsynced, StrictOnly, Zeroed, Partial []string
 }
 
@@ -147,8 +149,11 @@ func (s powerSamples) reportLoss(values map[string]any, d fault.Dose) (summary s
 	if len(all.StrictOnly) > 0 {
 		values["strict_only"] = joinFirstFew(all.StrictOnly)
 	}
+	if all.MaxAge > 0 {
+		values[run.LostDataAgeKey] = int64(all.MaxAge)
+	}
 	if len(all.Unsynced) > 0 {
-		values["unsynced_files"] = joinFirstFew(all.Unsynced)
+		values[run.UnsyncedFilesKey] = joinFirstFew(all.Unsynced)
 		summary += " (unsynced data of " + joinFirstFew(all.Unsynced) + ")"
 	}
 
@@ -174,6 +179,7 @@ func (s powerSamples) totalLoss() (all storeLoss) {
 		all.Own += n.Loss.Own
 		all.Default += n.Loss.Default
 		all.WrittenBack += n.Loss.WrittenBack
+		all.MaxAge = max(all.MaxAge, n.Loss.MaxAge)
 		all.Unsynced = append(all.Unsynced, n.qualify(n.Loss.Unsynced)...)
 		all.StrictOnly = append(all.StrictOnly, n.qualify(n.Loss.StrictOnly)...)
 		all.Zeroed = append(all.Zeroed, n.qualify(n.Loss.Zeroed)...)

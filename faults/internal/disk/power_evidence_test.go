@@ -29,7 +29,7 @@ func TestPowerLossKeepsExactlyTheFsyncedData(t *testing.T) {
 	onExt4.Nodes[0].OwnDisk = true
 	lossy := powerCut(func(n *powerNode) {
 		n.Loss = storeLoss{
-			Own: 7, Default: 4, WrittenBack: 9,
+			Own: 7, Default: 4, WrittenBack: 9, MaxAge: 5,
 			Unsynced: []string{"a", "b", "c", "d"}, StrictOnly: []string{"e", "f", "g"}, Zeroed: []string{"a"},
 		}
 	})
@@ -44,7 +44,7 @@ func TestPowerLossKeepsExactlyTheFsyncedData(t *testing.T) {
 			"the node lost data", lossy,
 			yes("(unsynced data of n1:a, n1:b, n1:c and 1 more); 9 unsynced bytes survived").with(values{
 				"node_lost_n": 7, "default_lost_n": 4, "strict_only_n": 3, "strict_only": "n1:e, n1:f, n1:g",
-				"unsynced_files": "n1:a, n1:b, n1:c and 1 more", "written_back_bytes": uint64(9),
+				"unsynced_files": "n1:a, n1:b, n1:c and 1 more", "written_back_bytes": uint64(9), "lost_age_ns": int64(5),
 			}),
 		},
 		{"no effect", powerCut(func(n *powerNode) { n.Canary.WritesFailed = false }), no("never stopped")},

@@ -478,7 +478,7 @@ func (m *powerMeter) lossOf(node string) storeLoss {
 	stored, _ := BenchOf(m.B.Bench).powerLosses.Load(node)
 	loss, _ := stored.(faultfs.Loss)
 	return storeLoss{
-		Own: loss.Own, Default: loss.Default, WrittenBack: loss.WrittenBack,
+		Own: loss.Own, Default: loss.Default, WrittenBack: loss.WrittenBack, MaxAge: loss.MaxAge,
 		Unsynced: loss.Unsynced, StrictOnly: loss.StrictOnly, Zeroed: loss.Zeroed, Partial: loss.Partial,
 	}
 }

@@ -81,7 +81,7 @@ func describePowerLossModel(faults []run.Fault) string {
 		strict = strict || synced
 		unmeasured = unmeasured || (synced && !ok)
 		defaultModelLoses = defaultModelLoses || lost > 0 || !ok || f.Provider == "ext4" // ext4 does not report what it lost
-		if list, ok := f.Measured["unsynced_files"].(string); ok && files == "" {
+		if list, ok := f.Measured[run.UnsyncedFilesKey].(string); ok && files == "" {
 			files = "; unsynced data was lost in " + list
 		}
 		if strictOnly > 0 && names == "" {

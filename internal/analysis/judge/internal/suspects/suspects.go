@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -25,10 +26,17 @@ func OfViolation(rec *record.Record, res *run.Result, check string, faults []run
 
 	for o := range record.ConcatOps(rec.MeasuredOps.All(), rec.BackgroundOps.All()) {
 		if o.ID == writeID && o.Outcome == history.OK {
-			return slices.DeleteFunc(slices.Clone(faults), func(f run.Fault) bool { return f.End < o.Return })
+			return slices.DeleteFunc(slices.Clone(faults), func(f run.Fault) bool { return !MayHaveLost(f, o.Return) })
 		}
 	}
 	return faults
+}
+
+// MayHaveLost reports whether a fault can have discarded a write that was acknowledged at the given time. It cannot if
+// it had ended by then, or if all that it discarded was written later.
+func MayHaveLost(f run.Fault, acknowledgedAt int64) bool {
+	age := int64(plan.Params(f.Measured).Float(run.LostDataAgeKey))
+	return f.End >= acknowledgedAt && (age == 0 || f.Start-age <= acknowledgedAt)
 }
 
 // OfFailure returns the faults from which the store did not restart, for a run that failed for the given reason.

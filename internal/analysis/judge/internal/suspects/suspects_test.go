@@ -73,3 +73,13 @@ func TestSuspectsOfAViolationFollowTheWriteThatItsCheckMissed(t *testing.T) {
 		}
 	}
 }
+
+func TestPowerLossCannotLoseAWriteThatIsOlderThanAllItDiscarded(t *testing.T) {
+	const acknowledgedAt = 60
+	for age, want := range map[float64]bool{0: true, 39: false, 40: true} {
+		f := run.Fault{Start: 100, End: 200, Measured: map[string]any{run.LostDataAgeKey: age}}
+		if got := MayHaveLost(f, acknowledgedAt); got != want {
+			t.Errorf("with the age %v: %t, want %t", age, got, want)
+		}
+	}
+}
