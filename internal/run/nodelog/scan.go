@@ -16,6 +16,7 @@ const maxScannedBytes = 32 << 10
 type Entry struct {
 	LineNumber int    // line number, from 1
 	Text       string // untrusted text, without the line break
+	Offset     int64  // of the line's first byte in its file
 }
 
 // Files returns the paths of the node's log files, which need not exist.
@@ -31,13 +32,16 @@ func Scan(fsys fs.FS, name string, visit func(Entry)) error {
 	}
 	defer f.Close()
 	in := bufio.NewReaderSize(f, maxScannedBytes)
+	var offset int64
 	for number := 1; ; number++ {
 		b, err := in.ReadSlice('\n')
 		if text := strings.TrimRight(string(b), " \t\r\n"); text != "" {
-			visit(Entry{number, text})
+			visit(Entry{number, text, offset})
 		}
+		offset += int64(len(b))
 		for errors.Is(err, bufio.ErrBufferFull) {
-			_, err = in.ReadSlice('\n')
+			b, err = in.ReadSlice('\n')
+			offset += int64(len(b))
 		}
 		if errors.Is(err, io.EOF) {
 			return nil
