@@ -56,6 +56,7 @@ type LostWrite struct {
 	Key   string
 	Text  string
 	Brief string // the same explanation as Text, but with short names for the operations
+	Read  int64  // the ID of the first read that missed the write; 0 if that read is not in the history
 }
 
 // Durability returns the acknowledged writes that the reads of the phases "audit" (after a crash or a failover) and
@@ -361,7 +362,13 @@ func describeLoss(x, r *op, p parsedValue) LostWrite {
 		return fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, write, known, t.opName(r),
 			quoteValue(r.Result), why)
 	}
-	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(messageFormatter{}), Brief: describe(messageFormatter{shortNames: true})}
+	return LostWrite{
+		Op:    x.ID,
+		Key:   x.Key,
+		Text:  describe(messageFormatter{}),
+		Brief: describe(messageFormatter{shortNames: true}),
+		Read:  r.ID,
+	}
 }
 
 func describeWait(d time.Duration) string {

@@ -29,6 +29,8 @@ type Result struct {
 	FailedStep   string `json:"failed_step,omitempty"` // if Reason is [SetupFailed], the Kind of the [StepFailed] event
 	// Guarantee is set for a violation, and states whether the violation breaks a guarantee that the store documents.
 	Guarantee *Breach `json:"guarantee,omitempty"`
+	// Story is set for a violation, for a node or a cluster that failed, and for any failure in a search.
+	Story *Story `json:"story,omitempty"`
 	// FailedNodes lists the nodes that failed. The node that the explanation in Why names comes first.
 	FailedNodes  []FailedNode  `json:"failed_nodes,omitempty"`
 	Target       Target        `json:"target"`
@@ -510,6 +512,8 @@ type Conflict struct {
 	Excerpt []json.RawMessage `json:"-"`
 	Steps   []ConflictStep    `json:"steps,omitempty"` // set instead of Core if a workload's own check found the conflict
 
+	Story *Story `json:"story,omitempty"` // set for the first [MaxDrawnConflicts] conflicts of a run
+
 	Anomaly string `json:"anomaly,omitempty"` // formal name of an isolation anomaly, such as G2-item
 	// Cycle holds one dependency for each element of Steps, if the steps form a cycle of transactions.
 	Cycle []Dependency `json:"cycle,omitempty"`
@@ -588,6 +592,8 @@ type LostWrite struct {
 	Text string `json:"text"`
 	// Brief is a short form of Text, like [Conflict.Brief]. It is set only for the first lost write.
 	Brief string `json:"brief,omitempty"`
+	// Read is the id of the first read that missed the write. It is set only for the first lost write of keys.
+	Read int64 `json:"read,omitempty"`
 }
 
 // Replicas compares the nodes' states after the run.

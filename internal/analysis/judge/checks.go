@@ -162,6 +162,7 @@ func convertDurability(d checker.DurabilityResult) run.Durability {
 	}
 	if len(d.Lost) > 0 {
 		out.Lost[0].Brief = d.Lost[0].Brief
+		out.Lost[0].Read = d.Lost[0].Read
 	}
 	return out
 }

@@ -8,7 +8,8 @@
 // (loadmetrics) and the nodes (nodemetrics), find hangs (progress), and judge an application's calls (callers).
 // They also check that the experiment took place (experiment), and allow for brownout's own requests (extras).
 // buildResult calls them in order. This package adds the results of the timeline's entries (phases.go, actions.go,
-// fixes.go, load_entries.go), evaluates the expectations (expect.go), and decides the verdict.
+// fixes.go, load_entries.go), evaluates the expectations (expect.go), and decides the verdict. Package story then
+// collects what led up to a violation or a failure.
 //
 // # Blame
 //
@@ -35,6 +36,7 @@ import (
 	"brownout/internal/analysis/judge/internal/nodemetrics"
 	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/analysis/judge/internal/story"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -56,6 +58,19 @@ func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
 		return run.Result{}, closeErr
 	}
 	return res, err
+}
+
+// AddStory completes the stored result of the run in fsys, if an older version wrote it without a story. It changes no
+// verdict, and does nothing if the run's files cannot be read.
+func AddStory(fsys fs.FS, res *run.Result) {
+	if res.Story != nil || (res.Verdict != run.Violation && res.Verdict != run.Fail) {
+		return
+	}
+
+	rec := &record.Record{Fsys: fsys, MeasuredOps: &history.Table{}}
+	if rec.ReadPlanAndEvents() == nil {
+		story.Add(rec, res)
+	}
 }
 
 func judgeRecord(ctx context.Context, rec *record.Record, opt Options) (run.Result, error) {
@@ -162,6 +177,7 @@ func buildResult(
 	j.assessTool()
 	res.Checklist = j.reviewChecklist()
 	j.decideVerdict()
+	story.Add(rec, &res)
 	res.FillProbeBriefs()
 	if stack, err := fs.ReadFile(rec.Fsys, run.CrashFile); err == nil {
 		res.MarkCrashed(string(stack))

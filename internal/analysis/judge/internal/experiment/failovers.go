@@ -47,13 +47,13 @@ func CountFailovers(rec *record.Record, faults []run.Fault) *run.Failovers {
 
 // leadersLostTo returns the leader of each shard that a fault stopped or cut off from a majority.
 func leadersLostTo(rec *record.Record, f run.Fault) (lost []run.LeaderEvent) {
-	if f.End <= f.Start || !stopsOrCuts(f) {
+	if f.End <= f.Start || !StopsOrCuts(record.EffectsOf(f)) {
 		return nil
 	}
 
 	for shard := range rec.Testbed.NumShards {
 		leader := leaderAt(rec, shard, f.Start)
-		majority := connectedMajority(replicaSetOf(rec, leader.Node), f.Site())
+		majority := connectedMajority(ReplicaSetOf(rec, leader.Node), f.Site())
 		if majority != nil && !slices.Contains(majority, leader.Node) {
 			lost = append(lost, leader)
 		}

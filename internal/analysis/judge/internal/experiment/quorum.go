@@ -21,7 +21,7 @@ func spansWithQuorum(rec *record.Record, faults []run.Fault) (spans []run.Span) 
 	var changes []int64
 	for _, f := range faults {
 		changes = append(changes, f.Start, f.End)
-		if stopsOrCuts(f) {
+		if StopsOrCuts(record.EffectsOf(f)) {
 			o := outageOf(rec, f)
 			outages = append(outages, o)
 			changes = append(changes, o.End)
@@ -61,18 +61,17 @@ func hasQuorumDuring(rec *record.Record, outages []outage, period run.Span) bool
 	}
 
 	return !slices.ContainsFunc(rec.Nodes.Replicas().Names(), func(node string) bool {
-		return connectedMajority(replicaSetOf(rec, node), sites...) == nil
+		return connectedMajority(ReplicaSetOf(rec, node), sites...) == nil
 	})
 }
 
-// stopsOrCuts reports whether a fault takes its nodes or links out of service, and does not merely slow them down.
-func stopsOrCuts(f run.Fault) bool {
-	effects := record.EffectsOf(f)
+// StopsOrCuts reports whether a fault takes its nodes or links out of service, and does not merely slow them down.
+func StopsOrCuts(effects plan.Effects) bool {
 	return effects.Any(plan.EndsProcess|plan.StallsProcess|plan.DropsConnections) && !effects.Any(plan.StarvesProcess)
 }
 
-// replicaSetOf returns the replicas that hold the same data as a node, or nil if it is no replica.
-func replicaSetOf(rec *record.Record, node string) []string {
+// ReplicaSetOf returns the replicas that hold the same data as a node, or nil if it is no replica.
+func ReplicaSetOf(rec *record.Record, node string) []string {
 	replicas := rec.Nodes.Replicas()
 	i := slices.IndexFunc(replicas, func(n plan.Node) bool { return n.Name == node })
 	if i < 0 {

@@ -165,3 +165,14 @@ func (r *lagReader) allowedAge() int64 {
 	}
 	return usual + lagJitter
 }
+
+// ScanPositions calls visit for each sample in which a replica has just reported its position.
+func ScanPositions(rec *record.Record, visit func(node string, at int64, position, lag float64)) {
+	_ = readLag(rec, func(series run.Series) func(lagSample) { // A run without telemetry has no samples.
+		return func(sample lagSample) {
+			if !math.IsNaN(sample.position) {
+				visit(series.Node, sample.at, sample.position, sample.lag)
+			}
+		}
+	})
+}

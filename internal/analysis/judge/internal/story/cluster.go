@@ -1,0 +1,300 @@
+package story
+
+import (
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/judge/internal/experiment"
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/run/periods"
+)
+
+const (
+	// probeLag is how long after its election a leader may first be seen.
+	probeLag = int64(300 * time.Millisecond)
+	// recentTime is for how long a node counts as just restarted or resumed.
+	recentTime = int64(2 * time.Second)
+	// healLag is how long after a node has resumed the end of its pause may be recorded.
+	healLag = int64(100 * time.Millisecond)
+)
+
+// A cluster knows the state of each node at each time of a run.
+type cluster struct {
+	rec    *record.Record
+	res    *run.Result
+	end    int64 // of the run
+	faults []fault
+	downs  []periods.Period // from the exit of a process to its next start
+	reigns map[int][]reign  // by shard, ordered by their start
+
+	positions map[string][]positionSample // by node; read on first use
+}
+
+// A fault is a period in which a fault or an action was active in one place.
+type fault struct {
+	run.Span
+	*run.StoryFault
+	result  run.Fault // zero for an action
+	site    run.Site
+	effects plan.Effects
+
+	isAction  bool
+	cutsLinks bool // no packet passed its links during the whole period
+}
+
+// A reign is a period in which a node was seen to lead.
+type reign struct {
+	run.Span
+	node      string
+	term      uint64
+	isElected bool  // false for a cluster's first leader, and for one that had only missed some probes
+	electedAt int64 // 0 for the cluster's first leader
+}
+
+func newCluster(rec *record.Record, res *run.Result) *cluster {
+	events := rec.Index().SortedEvents
+	c := &cluster{rec: rec, res: res, reigns: map[int][]reign{}}
+	if len(events) > 0 {
+		c.end = events[len(events)-1].T
+	}
+
+	for _, p := range periods.OfFaultsAndActions(events, c.end) {
+		c.faults = append(c.faults, c.newFault(p))
+	}
+
+	downs := periods.Log{RunEnd: c.end}
+	for _, e := range events {
+		isShutdown := e.Type == run.NodeExited && e.T > rec.LoadEnd() && !record.IsUnexpectedExit(e)
+		if e.Type == run.NodeExited && !isShutdown {
+			downs.Begin(e.Node, e)
+		} else if e.Type == run.NodeStarted {
+			downs.End(e.Node, e.T)
+		}
+	}
+	c.downs = downs.Periods
+
+	c.addReigns()
+	return c
+}
+
+func (c *cluster) newFault(p periods.Period) fault {
+	e := p.Began
+	f := fault{Span: p.Span, site: e.Site(), effects: record.EffectsOfEvent(e)}
+	f.StoryFault = &run.StoryFault{ID: e.Fault + e.Fix, Kind: e.Kind, Nodes: e.Nodes, Requested: e.Requested, End: p.End}
+	f.isAction = e.Type == run.ActionStarted
+	f.IsOutage = experiment.StopsOrCuts(f.effects)
+
+	if i := slices.IndexFunc(c.res.Actions, func(a run.Action) bool { return a.ID == f.ID }); i >= 0 {
+		f.IsUnverified = c.res.Actions[i].Verified != run.EffectVerified
+	}
+	if i := slices.IndexFunc(c.res.Faults, func(r run.Fault) bool { return r.ID == f.ID }); i >= 0 {
+		isPlannedCut := func(planned plan.Fault) bool { return planned.ID == f.ID && planned.CutsFixedLinks() }
+
+		f.result = c.res.Faults[i]
+		f.IsUnverified = f.result.Bit != run.EffectVerified
+		f.cutsLinks = f.result.Bit != run.EffectAbsent && slices.ContainsFunc(c.rec.Plan.Faults, isPlannedCut)
+		f.LostFiles, _ = f.result.Measured[run.UnsyncedFilesKey].(string)
+		f.LostAge = int64(plan.Params(f.result.Measured).Float(run.LostDataAgeKey))
+	}
+	return f
+}
+
+func (c *cluster) addReigns() {
+	var tracker run.LeaderTracker
+	for _, event := range c.rec.Testbed.Leaders {
+		newLeaders, isFirst := tracker.Observe(event)
+		leaders := event.AllLeaders
+		if leaders == nil && event.Node != "" {
+			leaders = []string{event.Node}
+		}
+
+		reigns := c.reigns[event.Shard]
+		isReelection := newLeaders > 0 && event.AllLeaders == nil
+		for i := range reigns {
+			if r := &reigns[i]; r.End == c.end && (isReelection || !slices.Contains(leaders, r.node)) {
+				r.End = event.At
+			}
+		}
+
+		for _, node := range leaders {
+			next := reign{Span: run.Span{Start: event.At, End: c.end}, node: node, term: event.Term}
+			last := lastIndex(reigns, func(r reign) bool { return r.node == node })
+
+			switch {
+			case last >= 0 && reigns[last].End == c.end: // A new leader may first report the term before its own.
+				reigns[last].term = event.Term
+				continue
+			case newLeaders > 0 && !isFirst && event.At > 0:
+				next.isElected = true
+				next.electedAt = event.At
+			case last >= 0:
+				next.electedAt = reigns[last].electedAt
+			}
+			reigns = append(reigns, next)
+		}
+		c.reigns[event.Shard] = reigns
+	}
+
+	// The probe notices only later that a leader has exited.
+	for _, reigns := range c.reigns {
+		for i := range reigns {
+			for _, down := range c.downs {
+				if down.Began.Node == reigns[i].node && reigns[i].Contains(down.Start) && reigns[i].End <= down.End {
+					reigns[i].End = down.Start
+				}
+			}
+		}
+	}
+}
+
+func lastIndex[T any](list []T, matches func(T) bool) int {
+	for i, element := range slices.Backward(list) {
+		if matches(element) {
+			return i
+		}
+	}
+	return -1
+}
+
+// addNodeStates fills in the state of each node that replied.
+func (c *cluster) addNodeStates(s *subject) {
+	for i, step := range s.steps {
+		if step.State == nil {
+			continue
+		}
+
+		s.steps[i].State = nil
+		if slices.Contains(c.rec.Nodes.Names(), step.Node) {
+			s.steps[i].State = c.stateOf(step.Node, s.shard, periodOf(step))
+		}
+	}
+}
+
+// stateOf returns the state of a node at the end of a request.
+func (c *cluster) stateOf(node string, shard int, request run.Span) *run.NodeState {
+	state := &run.NodeState{}
+	peers := slices.DeleteFunc(experiment.ReplicaSetOf(c.rec, node), func(peer string) bool { return peer == node })
+	if peers != nil {
+		c.setRole(state, node, shard, request.End)
+	}
+
+	lastsThroughout := func(p run.Span) bool { return p.Start <= request.Start && request.End <= p.End }
+	for _, peer := range peers {
+		isDown := func(d periods.Period) bool { return d.Began.Node == peer && lastsThroughout(d.Span) }
+		isCut := func(f fault) bool { return lastsThroughout(f.Span) && f.cutsBetween(node, peer) }
+
+		if slices.ContainsFunc(c.downs, isDown) || slices.ContainsFunc(c.faults, isCut) {
+			state.Unreachable = append(state.Unreachable, peer)
+		}
+	}
+	state.IsCutOff = 2*len(state.Unreachable) > len(peers)
+
+	for _, f := range c.faults {
+		if f.pauses(node) && f.Start < request.End && request.End < f.Span.End+recentTime {
+			state.Pause = f.Kind
+			state.HasResumed = request.End > f.Span.End-healLag
+		}
+	}
+	if started := c.lastRestart(node, request.End); started > 0 && request.End-started < recentTime {
+		state.RestartedAt = started
+	}
+	return state
+}
+
+func (f fault) cutsBetween(a, b string) bool {
+	isBetween := func(l run.Link) bool { return l.Touches(a) && l.Touches(b) }
+	return f.cutsLinks && slices.ContainsFunc(f.site.Links, isBetween)
+}
+
+func (f fault) pauses(node string) bool {
+	onlyStalls := f.IsOutage && f.effects.Any(plan.StallsProcess) && !f.effects.Any(plan.EndsProcess)
+	return onlyStalls && slices.Contains(f.site.Nodes, node)
+}
+
+// lastRestart returns when a node was last started again before a time, or 0.
+func (c *cluster) lastRestart(node string, before int64) int64 {
+	if i := lastIndex(c.downs, func(d periods.Period) bool { return d.Began.Node == node && d.End <= before }); i >= 0 {
+		return c.downs[i].End
+	}
+	return 0
+}
+
+// setRole sets the role of a node, as far as the leader probe has seen it.
+func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64) {
+	reigns := c.reigns[shard]
+	latest := lastIndex(reigns, func(r reign) bool { return r.Start <= at })
+	own := lastIndex(reigns, func(r reign) bool { return r.Start <= at && r.node == node })
+	next := slices.IndexFunc(reigns, func(r reign) bool { return r.Start > at && r.node == node })
+
+	isOwnProcess := own >= 0 && c.lastRestart(node, at) <= max(reigns[own].Start, 0)
+	setLeader := func(role run.Role, r reign) {
+		state.Role = role
+		state.Term = r.term
+		state.ElectedAt = r.electedAt
+	}
+
+	switch {
+	case own >= 0 && reigns[own].Contains(at):
+		setLeader(run.RoleLeader, reigns[own])
+	case next >= 0 && reigns[next].isElected && reigns[next].Start-at < probeLag:
+		setLeader(run.RoleNextLeader, reigns[next])
+	case own == latest && isOwnProcess:
+		setLeader(run.RoleLastLeader, reigns[own])
+	case latest >= 0 && reigns[latest].Contains(at):
+		state.Role = run.RoleFollower
+		state.Leader = reigns[latest].node
+		state.Term = reigns[latest].term
+		if isOwnProcess && c.mayNotKnowSuccessor(reigns[own], at) {
+			state.Role = run.RoleFormerLeader
+		}
+	}
+}
+
+// mayNotKnowSuccessor reports whether a leader was replaced just before a time, or during an outage that lasted until
+// then.
+func (c *cluster) mayNotKnowSuccessor(r reign, at int64) bool {
+	hidesSuccessor := func(f fault) bool {
+		return f.IsOutage && slices.Contains(f.nodes(), r.node) && f.Start <= r.End && at < f.Span.End+recentTime
+	}
+	return at < r.End+recentTime || slices.ContainsFunc(c.faults, hidesSuccessor)
+}
+
+// lanes returns the periods of each node that overlap a story.
+func (c *cluster) lanes(s *subject) (lanes []run.StoryLane) {
+	for _, node := range c.rec.Nodes.Names() {
+		lane := run.StoryLane{Node: node}
+		add := func(p run.StoryPeriod) {
+			if p.Touches(s.span) {
+				lane.Periods = append(lane.Periods, p)
+			}
+		}
+
+		for _, r := range c.reigns[s.shard] {
+			if r.node == node {
+				add(run.StoryPeriod{Span: r.Span, Type: run.LeaderPeriod, Term: r.term})
+			}
+		}
+		for _, down := range c.downs {
+			if down.Began.Node == node {
+				add(run.StoryPeriod{Span: down.Span, Type: run.DownPeriod})
+			}
+		}
+		for _, f := range c.faults {
+			if slices.Contains(f.nodes(), node) {
+				add(run.StoryPeriod{Span: f.Span, Type: run.FaultPeriod, Fault: f.StoryFault})
+			}
+		}
+		lanes = append(lanes, lane)
+	}
+	return lanes
+}
+
+// nodes returns the nodes that a fault is aimed at. Of the links of one node, that is only this node.
+func (f fault) nodes() []string {
+	if common := f.site.CommonEndpoints(); len(common) > 0 {
+		return common
+	}
+	return f.site.Endpoints()
+}
