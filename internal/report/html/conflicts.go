@@ -1,15 +1,11 @@
 package html
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
-	"math"
-	"slices"
-	"strings"
+	"reflect"
 
 	"brownout/internal/analysis/historyformat"
-	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
@@ -36,6 +32,7 @@ func conflictDiagrams(fsys fs.FS, r run.Result) (out []ViolationDiagram, err err
 		if diagramErr != nil {
 			err = fmt.Errorf("%s: %w", run.ResultFile, diagramErr)
 		}
+		diagram.Again = "" // The header has that command.
 		existingPage := func(suffix string) string {
 			page := fmt.Sprintf("%s/%d%s", run.ViolationsDir, i+1, suffix)
 			if _, err := fs.Stat(fsys, page); err != nil {
@@ -45,42 +42,20 @@ func conflictDiagrams(fsys fs.FS, r run.Result) (out []ViolationDiagram, err err
 		}
 		out = append(out, ViolationDiagram{diagram, existingPage(".html"), existingPage(run.PorcupineSuffix)})
 	}
-	return out, err
+	return withStoryOfVerdict(r, out), err
 }
 
-// A violationSummary explains a violation in the page's header. Either field may be empty.
-type violationSummary struct {
-	Evidence string // the operations that contradict each other, or an example of a lost write
-	Faults   string // the last faults that were injected before the violation was observed
-}
+// withStoryOfVerdict puts the story of the verdict first, unless it is that of the first diagram.
+func withStoryOfVerdict(r run.Result, diagrams []ViolationDiagram) []ViolationDiagram {
+	conflicts := text.AllViolations(r)
+	if r.Story == nil || (len(conflicts) > 0 && reflect.DeepEqual(conflicts[0].Story, r.Story)) {
+		return diagrams
+	}
 
-// summarizeViolation returns the summary of a run's first violation, or the zero value for any other verdict.
-func summarizeViolation(r run.Result, diagrams []ViolationDiagram) (s violationSummary) {
-	const maxFaults = 3
-	if r.Verdict != run.Violation {
-		return s
+	page := text.NewStoryPage(r.Story)
+	first := ViolationDiagram{Diagram: text.Diagram{Heading: page.Title, Story: page}}
+	if lost := r.Durability.Lost; len(lost) > 0 && r.Verdict == run.Violation {
+		first.Proof = []string{lost[0].Text}
 	}
-	observedAt := int64(math.MaxInt64)
-	if conflicts := text.AllViolations(r); len(conflicts) > 0 && len(diagrams) > 0 {
-		s.Evidence = diagrams[0].Sentence
-		if first := conflicts[0]; first.At > 0 && !first.Untimed {
-			observedAt = first.At
-		}
-	} else if len(r.Durability.Lost) > 0 {
-		s.Evidence = text.DescribeLostWrite(r.Durability.Lost[0])
-	}
-	faults := slices.DeleteFunc(slices.Clone(r.Faults), func(f run.Fault) bool {
-		return !text.WasInjected(f) || f.Start > observedAt
-	})
-	slices.SortStableFunc(faults, func(a, b run.Fault) int { return cmp.Compare(a.Start, b.Start) })
-	var labels []string
-	if earlier := len(faults) - maxFaults; earlier > 0 {
-		labels = append(labels, quantity.Plural(earlier, "earlier fault"))
-		faults = faults[earlier:]
-	}
-	for _, f := range faults {
-		labels = append(labels, faultLabel(f)+" at "+text.FormatRunTime(f.Start))
-	}
-	s.Faults = strings.Join(labels, "; ")
-	return s
+	return append([]ViolationDiagram{first}, diagrams...)
 }

@@ -84,28 +84,31 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 	}
 }
 
-func TestHeaderOfViolationExplainsTheViolationAndNotTheLatency(t *testing.T) {
+func TestReportOfAViolationOpensWithItsStoryEvenIfTheStoredResultHasNone(t *testing.T) {
 	files := loadRecordedRun(t, "violation")
-	result, err := run.ReadResult(files)
-	if err != nil {
-		t.Fatal(err)
-	}
-	conflict := result.Consistency.Violations[0]
-	result.Diagnosis = run.Diagnosis{Answer: run.AnswerUnexplained}
-	result.Faults = []run.Fault{
-		{ID: "f1", Kind: "net.loss", Start: 1, End: 2},
-		{ID: "f2", Kind: "net.delay", Start: conflict.At + 1, End: conflict.At + 2},
-	}
-	page, err := Render(withResult(t, files, result))
-	if err != nil {
-		t.Fatal(err)
-	}
-	header, _, _ := strings.Cut(string(page), "</header>")
-	for phrase, want := range map[string]bool{
-		"<b>Evidence:</b>": true, "f1 net.loss": true, "f2 net.delay": false, "Diagnosis:": false,
+	for name, change := range map[string]func(*run.Result){
+		"a conflict": func(r *run.Result) { r.Consistency.Violations[0].Story = nil },
+		"a lost write": func(r *run.Result) {
+			missed := r.Consistency.Violations[0].Overtaken
+			r.Durability.Lost = []run.LostWrite{{Op: missed.Write, Read: missed.Op, Key: "k0"}}
+			r.Consistency.Violations = nil
+		},
 	} {
-		if strings.Contains(header, phrase) != want {
-			t.Errorf("the header has %q: %t, want %t", phrase, !want, want)
+		result, err := run.ReadResult(files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		result.Story = nil
+		change(&result)
+
+		page, err := Render(withResult(t, files, result))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, body, _ := strings.Cut(string(page), "<main>")
+		first, _, _ := strings.Cut(body, "</section>")
+		if strings.Count(first, `class="story"`) != 1 || !strings.Contains(first, "out of date") {
+			t.Errorf("%s: the first section is\n%s", name, first)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -74,6 +75,7 @@ func readRun(fsys fs.FS) (*runData, error) {
 	if r.result.Schema == "" {
 		r.result = r.reconstructResult()
 	}
+	judge.AddStory(fsys, &r.result)
 	return r, nil
 }
 

@@ -33,8 +33,6 @@ type pageView struct {
 	Started  string
 	Headline string
 	Notes    []string
-	// Violation explains a violation in the header.
-	Violation violationSummary
 	// Ranking is the result of a whatif experiment, or nil for any other run.
 	Ranking *ranking
 	// Next is advice on what to do after a run that did not pass.
@@ -323,11 +321,6 @@ func (r *runData) buildView() (*pageView, Charts) {
 	v.HasLimits = slices.ContainsFunc(data.Charts[0].Limits, func(l Limit) bool { return l.OffChart == "" })
 	v.HasBands = len(data.Faults) > 0
 	v.HasMedianChart = slices.ContainsFunc(data.Charts, func(c Chart) bool { return c.ID == mediansChartID })
-	v.Violation = summarizeViolation(res, v.Conflicts)
-	if len(v.Conflicts) > 0 && v.Violation.Evidence != "" { // The header has these lines, directly above the diagram.
-		v.Conflicts[0].Sentence = ""
-		v.Conflicts[0].Again = ""
-	}
 	v.About = readScenarioInfo(r.fsys)
 	v.Errors = c.hasErrors
 	addPlannedRate(&data.Charts[1], v.About.Load, res, c.timeline)

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"brownout/internal/quantity"
+	"brownout/internal/report/plot"
 	"brownout/internal/run"
 )
 
@@ -92,24 +92,10 @@ func (t *Timeline) position(at int64) float64 {
 
 // ticks returns the axis labels, at the multiples of a round step.
 func (t *Timeline) ticks() (ticks []tick) {
-	step := roundStep((t.End - t.Start) / maxTicks)
-	for i := range int64(maxTicks + 1) {
-		if at := (t.Start/step + i) * step; at >= t.Start && at <= t.End {
-			ticks = append(ticks, tick{X: percent(t.position(at)), Text: quantity.TimeOffset(at)})
-		}
+	for _, at := range plot.TimeTicks(t.Start, t.End, maxTicks) {
+		ticks = append(ticks, tick{X: percent(t.position(at)), Text: quantity.TimeOffset(at)})
 	}
 	return ticks
-}
-
-// roundStep returns the first duration in the series 1ms, 2ms, 5ms, 10ms, … that exceeds ns.
-func roundStep(ns int64) int64 {
-	for decade := int64(time.Millisecond); ; decade *= 10 {
-		for _, factor := range []int64{1, 2, 5} {
-			if factor*decade > ns {
-				return factor * decade
-			}
-		}
-	}
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) }

@@ -86,6 +86,9 @@ func NextStepAdvice(r run.Result) string {
 		if r.Guarantee != nil && r.Guarantee.Remedy != "" {
 			return r.Guarantee.Remedy
 		}
+		if advice := AdviseOnStory(r.Story); advice != "" {
+			return advice
+		}
 		where := run.HistoryFile
 		if len(r.Consistency.Violations) > 0 {
 			where = where + " or the diagrams in " + run.ViolationsDir + "/"

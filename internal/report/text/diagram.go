@@ -22,6 +22,7 @@ import (
 type Diagram struct {
 	Heading  string
 	Sentence string
+	Story    *StoryPage   // replaces Sentence and Rows; nil for a history file, which has no nodes to follow
 	Rows     []DiagramBar // operations, in the order of their calls
 	Cycle    *Cycle       // replaces Rows if the violation is a cycle of transactions
 	Faults   []DiagramBar
@@ -45,7 +46,12 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Terminol
 		Heading: joinNonEmpty(": ", v.Key, v.Title()), Sentence: strings.TrimPrefix(DescribeViolation(v), v.Key+": "),
 		Proof: slices.Concat([]string{v.Text}, v.Arrows, v.Context), Again: v.Again, Cycle: newCycle(v),
 	}
-	if d.Cycle != nil {
+	d.Story = NewStoryPage(v.Story)
+	if d.Story != nil {
+		d.Sentence = ""
+		d.Proof = append([]string{v.Text}, v.Arrows...)
+	}
+	if d.Cycle != nil || d.Story != nil {
 		return d, nil
 	}
 	conflictOps, err := decodeConflictOps(&v)
@@ -119,10 +125,18 @@ func (b *DiagramBar) setPosition(from, to int64) {
 	b.Left = min(percent(b.start), 100-b.Width)
 }
 
-// DiagramTemplates defines two HTML templates: "timeline" draws a [Diagram], and "violation" wraps it in a full page.
-//
-//go:embed diagram.html
-var DiagramTemplates string
+var (
+	//go:embed diagram.html
+	diagramSource string
+
+	// StoryTemplate defines the HTML template "story", which draws a [StoryPage].
+	//
+	//go:embed story.html
+	StoryTemplate string
+)
+
+// DiagramTemplates also defines "timeline", which draws a [Diagram], and "violation", which wraps it in a full page.
+var DiagramTemplates = diagramSource + StoryTemplate
 
 var diagramTemplate = template.Must(theme.NewTemplate("").Parse(DiagramTemplates))
 

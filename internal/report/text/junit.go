@@ -108,9 +108,13 @@ func openQuestions(r run.Result) (lines []string) {
 	return lines
 }
 
-// verdictCaseBody returns the body of the test case "verdict": the notes, and the end of each failed node's log.
+// verdictCaseBody returns the body of the test case "verdict": the notes, the story, and the end of each failed
+// node's log.
 func verdictCaseBody(r run.Result) string {
 	lines := VerdictNotes(r)
+	if r.Story != nil {
+		lines = append(lines, storyAsText(r)+"Next       "+NextStepAdvice(r))
+	}
 	for _, n := range r.FailedNodes {
 		lines = append(lines, n.Node+" "+n.State)
 		if n.FirstError != "" {

@@ -51,9 +51,11 @@ func (t Terminal) fitToScreen(r run.Result) *shortReport {
 	limit += max(len(DiagnosisLines(r))-max(len(r.Periods), 1), 0)
 	sized := t
 	sized.Width = max(t.Width, screenColumns)
+	withoutStory := r // A story has a screen of its own.
+	withoutStory.Story = nil
 	d := densitySpacious
 	for ; d < densityEssentialsOnly; d++ {
-		if wrappedHeight(sized.renderShortReport(r, d).String(), sized.Width) <= limit {
+		if wrappedHeight(sized.renderShortReport(withoutStory, d).String(), sized.Width) <= limit {
 			break
 		}
 	}
@@ -64,12 +66,34 @@ func (t Terminal) fitToScreen(r run.Result) *shortReport {
 func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
 	s := &shortReport{t.newPrinter(), MarkSkippedChecks(r), d}
 	s.printVerdict()
-	for _, section := range []func(){
-		s.printTimeline, s.printLatency, s.printExpectationsAndChecks, s.printFailedNodes,
-		s.printExplanation,
-	} {
+	s.printSections(s.printTimeline, s.printLatency, s.printExpectationsAndChecks)
+	if r.Story == nil {
+		s.printSections(s.printFailedNodes, func() { s.printExplanation(); s.printNextSteps() })
+		s.printEnd()
+		return s
+	}
+
+	// The last screen has the story and the next steps. The log of a failed node belongs there, unless a violation
+	// matters more.
+	end := &shortReport{t.newPrinter(), s.result, d}
+	if r.Verdict == run.Violation {
+		s.printSections(s.printFailedNodes)
+	} else {
+		end.printFailedNodes()
+	}
+	end.printNextSteps()
+	end.printEnd()
+
+	s.printSections(s.printExplanation)
+	s.WriteString("\n" + t.FormatStory(r.Story, end.String()) + end.String())
+	return s
+}
+
+// printSections prints the sections that have content, with a blank line before each if there is space.
+func (s *shortReport) printSections(sections ...func()) {
+	for _, section := range sections {
 		start := s.Len()
-		if d == densitySpacious {
+		if s.density == densitySpacious {
 			s.WriteByte('\n')
 		}
 		section()
@@ -77,11 +101,14 @@ func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
 			s.Truncate(start)
 		}
 	}
-	if d == densitySpacious {
+}
+
+func (s *shortReport) printEnd() {
+	r := s.result
+	if s.density == densitySpacious && r.Story == nil {
 		s.WriteByte('\n')
 	}
 	s.printClosingLine(string(r.Verdict), r.Scenario, r.ExitCode, unreachedLimitsNote(r.Faults))
-	return s
 }
 
 // wrappedHeight returns the number of rows that text occupies on a terminal of the given width.
@@ -186,7 +213,7 @@ func (s *shortReport) printFailedNodes() {
 	s.printNote(withLabel("also failed: ", abbreviateNodes(others)))
 }
 
-// printExplanation prints the recovery, the diagnosis, cleanup problems and the next steps.
+// printExplanation prints the recovery, the diagnosis and cleanup problems.
 func (s *shortReport) printExplanation() {
 	r := s.result
 	if c := r.Recovery; StayedDegraded(c) {
@@ -205,13 +232,18 @@ func (s *shortReport) printExplanation() {
 			unlimitedRows)
 	}
 	s.printClippedField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
+}
+
+// printNextSteps prints the advice, and the commands and files with which to go on.
+func (s *shortReport) printNextSteps() {
+	r := s.result
 	s.printClippedField("Next", s.nextStep(r), unlimitedRows)
 	if r.Verdict != run.Pass || s.density < densityEssentialsOnly {
 		s.printVerbatimField("Reproduce", r.Reproduce)
 	}
 	s.printVerbatimField("Coverage", s.coverageCommand)
 	s.printVerbatimField("Report", s.ReportLocation)
-	if s.density < densityNoHints {
+	if s.density < densityNoHints && r.Story == nil {
 		s.printVerbatimField("Details", s.DetailsCommand)
 	}
 }

@@ -29,6 +29,9 @@ func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 		b.printf("> **%s**\n\n", note)
 	}
 
+	if r.Story != nil {
+		b.WriteString(escape.MarkdownBlock(storyAsText(r)) + "\n")
+	}
 	for _, f := range conclusions(r, NextStepAdvice(r), "") {
 		b.printf("%s: %s.\n\n", f.label, strings.TrimSuffix(f.text, "."))
 	}

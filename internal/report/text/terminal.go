@@ -100,6 +100,9 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	}
 
 	b.WriteByte('\n')
+	if r.Story != nil {
+		b.WriteString(t.FormatStory(r.Story, "") + "\n")
+	}
 	previous := ""
 	for _, f := range conclusions(r, t.nextStep(r), t.runFlagHint(" (use --on-violation continue to finish the run)")) {
 		b.printField(strings.TrimPrefix(f.label, previous), "%s", f.text)

@@ -261,15 +261,8 @@ func printConsistency(b *printer, c run.Consistency) {
 	if !b.Details && !b.isMarkdown {
 		listed = listed[:min(len(listed), 1)]
 	}
-	printed := map[string]bool{}
 	for _, v := range listed {
 		b.printDetails(v.Title() + ": " + v.Text)
-		for _, line := range v.Context {
-			if !printed[line] {
-				b.printDetails("  " + line)
-			}
-			printed[line] = true
-		}
 	}
 	if all := max(c.Conflicts, len(c.Violations)); all > len(listed) {
 		b.printDetails(fmt.Sprintf("(%d of %d conflicts shown)", len(listed), all))

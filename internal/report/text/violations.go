@@ -19,9 +19,6 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// maxDrawnConflicts is the maximum number of consistency violations for which diagrams are written.
-const maxDrawnConflicts = 10
-
 // WriteViolationDiagrams writes four files into dir for each of a history's first conflicts: N.json (the conflicting
 // operations), N.svg (their timeline, with nodes and active faults), N.html (a page with its diagram) and
 // N.porcupine.html (porcupine's visualization). It removes the diagrams of an earlier call and leaves other files alone.
@@ -45,7 +42,7 @@ func writeViolations(dir string, r run.Result) error {
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for i, v := range all[:min(len(all), maxDrawnConflicts)] {
+	for i, v := range all[:min(len(all), run.MaxDrawnConflicts)] {
 		ops, err := decodeConflictOps(&v)
 		if err != nil {
 			return err
@@ -83,7 +80,7 @@ func writeViolations(dir string, r run.Result) error {
 // removeOldDiagrams removes the files that an earlier call of writeViolations wrote into dir. It returns an error if a
 // file has one of those names but was not written by brownout.
 func removeOldDiagrams(dir string) error {
-	for n := range maxDrawnConflicts {
+	for n := range run.MaxDrawnConflicts {
 		base := filepath.Join(dir, fmt.Sprint(n+1))
 		doc, err := fs.ReadFile(run.FS(dir), filepath.Base(base)+".json")
 		var old run.Conflict

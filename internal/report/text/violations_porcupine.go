@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"brownout/checker"
 	"brownout/internal/run"
@@ -21,10 +22,31 @@ func writePorcupinePage(path string, v run.Conflict) error {
 	}
 
 	var page bytes.Buffer
-	if err := checker.Visualize(ops, nil, &page); err != nil {
+	if err := checker.Visualize(ops, porcupineMarks(v.Story), &page); err != nil {
 		return err
 	}
 	return run.WriteFile(path, page.Bytes())
+}
+
+// porcupineMarks returns the leaders, the restarts and the faults of a story, which may be nil.
+func porcupineMarks(story *run.Story) (marks []checker.Mark) {
+	if story == nil {
+		return nil
+	}
+
+	for _, lane := range story.Lanes {
+		for _, p := range lane.Periods {
+			mark := checker.Mark{Row: lane.Node, Start: p.Start, End: p.End, Text: lane.Node + " " + nameStoryPeriod(p)}
+			if p.Fault != nil {
+				mark.Row = p.Fault.ID
+				mark.Text = nameStoryFault(p.Fault)
+			}
+			if !slices.Contains(marks, mark) { // A fault is in the lane of each of its nodes.
+				marks = append(marks, mark)
+			}
+		}
+	}
+	return marks
 }
 
 // writeDisagreements stores the history of each key on which porcupine and the block engine disagree.

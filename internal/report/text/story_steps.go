@@ -1,0 +1,228 @@
+package text
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/historyformat"
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A StoryRow is a step of a story in words.
+type StoryRow struct {
+	Time, Node, Text string
+	IsEvidence       bool
+	IsLog            bool
+	Place            string // of a log line, as FILE:LINE
+}
+
+// NewStoryRow puts a step into words.
+func NewStoryRow(step run.StoryStep) StoryRow {
+	row := StoryRow{Time: formatStoryTime(step.At), Node: step.Node, IsEvidence: step.IsEvidence}
+
+	switch {
+	case step.Request != nil:
+		row.Text = describeStoryRequest(step.Request, step.At)
+	case step.Fault != nil:
+		row.Text = describeStoryFault(step.Fault)
+	case step.Election != nil:
+		row.Text = describeElection(step.Node, step.Election)
+	case step.Position != nil:
+		row.Text = describeCatchUp(step.Position)
+	case step.Log != nil:
+		row.Text = step.Log.Text
+		row.IsLog = true
+		row.Place = fmt.Sprintf("%s:%d", step.Log.File, step.Log.Line)
+		if step.Log.IsTimeRough {
+			row.Time = fmt.Sprintf("≈%.1fs", float64(step.At)/1e9)
+		}
+	default:
+		row.Text = RoundMeasurements(step.Text)
+	}
+
+	if step.State != nil {
+		row.Text += inParentheses(describeNodeState(step.State, step.At))
+	}
+	return row
+}
+
+// formatStoryTime has milliseconds, because the order of nearby steps matters.
+func formatStoryTime(ns int64) string { return fmt.Sprintf("%.3fs", float64(ns)/1e9) }
+
+// nameRequest returns a request and its outcome in a few words, as in `put "v7" → ok`.
+func nameRequest(r *run.StoryRequest) string {
+	quote := func(value *string) string { return formatValue(historyformat.Terminology{}, value, true) }
+	kind := history.Kind(r.Kind)
+
+	request := r.Kind
+	if kind == history.CAS {
+		request += " " + quote(r.Expect) + " to " + quote(r.Value)
+	} else if r.Value != nil {
+		request += " " + quote(r.Value)
+	}
+
+	switch {
+	case r.Outcome == string(history.Fail):
+		return request + " → not applied"
+	case r.Outcome != string(history.OK):
+		return request + " → outcome unknown"
+	case kind == history.Get && r.Result == nil:
+		return request + " → no value"
+	case kind == history.Get:
+		return request + " → " + quote(r.Result)
+	case kind == history.CAS && !r.Swapped:
+		return request + " → refused, found " + quote(r.Result)
+	case kind == history.CAS && quote(r.Result) != quote(r.Expect):
+		return request + " → ok, found " + quote(r.Result)
+	}
+	return request + " → ok"
+}
+
+var readFindings = map[run.ReadFinding]string{
+	run.MissesWrite:      ", out of date",
+	run.StillMissesWrite: ", still out of date",
+	run.FindsWrite:       ", so that write still exists",
+	run.Dissents:         ", unlike the reads before and after it",
+}
+
+func describeStoryRequest(r *run.StoryRequest, repliedAt int64) string {
+	text := nameRequest(r)
+	// A write's latency shows whether it can have waited for a quorum. That of a read matters only for its order.
+	const slowRead = 100e6
+	if latency := repliedAt - r.Call; r.Kind != string(history.Get) || latency >= slowRead {
+		text += " after " + FormatDuration(latency)
+	}
+
+	if r.Missing != nil {
+		text += ", which lacks " + listElements(r.Missing)
+	} else {
+		text += readFindings[r.Finding]
+	}
+	if r.Repeated != nil {
+		text += ", which repeats " + listElements(r.Repeated)
+	}
+
+	if r.Sends > 1 {
+		text += fmt.Sprintf(", sent %d times", r.Sends)
+	}
+	if r.FirstError != "" && r.FirstError != r.Error {
+		text += ", first: " + quoteReply(r.FirstError)
+	}
+	if r.Error != "" {
+		text += ": " + quoteReply(r.Error)
+	}
+	return text
+}
+
+func quoteReply(reply string) string {
+	const maxLength = 120
+	return "“" + shorten(reply, maxLength) + "”"
+}
+
+// listElements names the first elements of an appended value, and counts the others.
+func listElements(elements []string) string {
+	const maxNamed = 4
+	if more := len(elements) - maxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(elements[:maxNamed], " "), more)
+	}
+	return strings.Join(elements, " ")
+}
+
+// describeNodeState returns a node's role and what had just happened to it, as in "leader, term 3; cut off from n2".
+func describeNodeState(s *run.NodeState, at int64) string {
+	const maxNewLeaderAge = 2e9
+
+	var role string
+	switch s.Role {
+	case run.RoleLeader:
+		role = "leader"
+		if age := at - s.ElectedAt; s.ElectedAt > 0 && age < maxNewLeaderAge {
+			role += " for " + FormatDuration(age)
+		}
+	case run.RoleNextLeader:
+		role = "seen as the leader " + FormatDuration(s.ElectedAt-at) + " later"
+	case run.RoleLastLeader:
+		role = "last known leader"
+	case run.RoleFormerLeader:
+		role = "former leader; " + s.Leader + " leads"
+	case run.RoleFollower:
+		role = "follower of " + s.Leader
+	}
+	if s.Term > 0 {
+		role += fmt.Sprint(" in term ", s.Term)
+	}
+
+	facts := []string{role}
+	if peers := strings.Join(s.Unreachable, ","); s.IsCutOff {
+		facts = append(facts, "cut off from "+peers)
+	} else if peers != "" {
+		facts = append(facts, peers+" unreachable")
+	}
+	if s.HasResumed {
+		facts = append(facts, "just resumed from "+s.Pause)
+	} else {
+		facts = append(facts, withLabel("under ", s.Pause))
+	}
+	if s.RestartedAt > 0 {
+		facts = append(facts, "restarted "+FormatDuration(at-s.RestartedAt)+" before")
+	}
+	return joinNonEmpty("; ", facts...)
+}
+
+// nameStoryFault returns a fault's kind and place, as in "net.partition n2 ↔ n1,n3".
+func nameStoryFault(f *run.StoryFault) string {
+	if links := run.ParseSite(f.Nodes).Links; links != nil {
+		return f.Kind + " " + describeLinkEnds(links)
+	}
+	return f.Kind + withLabel(" on ", strings.Join(f.Nodes, ","))
+}
+
+func describeStoryFault(f *run.StoryFault) string {
+	text := joinNonEmpty(" ", f.ID, nameStoryFault(f), "until "+formatStoryTime(f.End))
+	if !f.IsOutage { // The place and the length say all about an outage.
+		text += withLabel(": ", FormatRequested(f.Kind, NonDefaultParams(f.Kind, f.Requested)))
+	}
+
+	if f.LostFiles != "" || f.LostAge > 0 {
+		text += "; discards unsynced data"
+		if f.LostAge > 0 {
+			text += " up to " + FormatDuration(f.LostAge) + " old"
+		}
+		text += withLabel(" in ", f.LostFiles)
+	}
+	if f.IsUnverified {
+		text += " (not verified)"
+	}
+	return text
+}
+
+func describeElection(node string, e *run.StoryElection) string {
+	switch {
+	case e.Term > 0 && e.PreviousTerm > 0:
+		return fmt.Sprintf("is seen as the leader in term %d, after %s in term %d", e.Term, e.Previous, e.PreviousTerm)
+	case e.Previous == node:
+		return "is seen as the leader again"
+	}
+	return "is seen as the new leader" + withLabel(", after ", e.Previous)
+}
+
+func describeCatchUp(p *run.StoryPosition) string {
+	if p.Lag == 0 {
+		return fmt.Sprintf("reports position %.0f, like its leader", p.Position)
+	}
+	return fmt.Sprintf("reports position %.0f, %.0f behind", p.Position, p.Lag)
+}
+
+// storyTitle returns the kind of a story's violation or failure, with its key.
+func storyTitle(s *run.Story) string { return s.Title + withLabel(" on ", s.Key) }
+
+// storyNotes returns the notes of a story. dropped is the number of its faults and elections that a view leaves out.
+func storyNotes(s *run.Story, dropped int) []string {
+	if omitted := s.Omitted + dropped; omitted > 0 {
+		return append(slices.Clip(s.Notes), "The report draws "+quantity.Plural(omitted, "more event")+".")
+	}
+	return s.Notes
+}
