@@ -84,7 +84,14 @@ func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 }
 
 func (f Failure) toFailedRecovery() FailedRecovery {
-	return FailedRecovery{Run: f.Run, Why: f.Why, CrashPoint: f.CrashPoint, Survivable: true, Timeline: f.Timeline}
+	return FailedRecovery{
+		Run:        f.Run,
+		Why:        f.Why,
+		CrashPoint: f.CrashPoint,
+		Survivable: true,
+		Timeline:   f.Timeline,
+		Story:      f.Story,
+	}
 }
 
 // symptomKey returns the key that groups failures of the same kind at the same crash point in Lab.dismissalsBySymptom.

@@ -105,7 +105,9 @@ type Finding struct {
 	// strict model.
 	Model *ModelCheck `json:"names,omitempty"`
 
-	Timeline *Timeline `json:"timeline,omitempty"` // of Run; older reports lack it
+	// Timeline and Story are those of Run. Older reports lack them.
+	Timeline *Timeline  `json:"timeline,omitempty"`
+	Story    *run.Story `json:"story,omitempty"`
 }
 
 func (f *Finding) needsStrictModel() bool { return f.Model != nil && f.Model.RequiredModel == "synced" }
@@ -134,7 +136,9 @@ type FailedRecovery struct {
 	Survivable bool `json:"survivable"`
 	Reproduced bool `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
 
-	Timeline *Timeline `json:"timeline,omitempty"` // of Run; older reports lack it
+	// Timeline and Story are those of Run. Older reports lack them.
+	Timeline *Timeline  `json:"timeline,omitempty"`
+	Story    *run.Story `json:"story,omitempty"`
 }
 
 // An InconclusiveRun names a run that ended without a verdict, and gives the reason.

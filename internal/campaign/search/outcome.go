@@ -35,6 +35,7 @@ type Outcome struct {
 	At     int64  // when the violation was observed, in ns of run time
 
 	IsProof bool // see [Finding.IsProof]
+	Story   *run.Story
 
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
@@ -63,6 +64,7 @@ func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Findin
 		Property: o.Broken, Kind: o.Kind, Why: o.Why, Brief: o.Brief, Run: dir, Guarantee: o.Guarantee,
 		After: int64(searchTime), Plans: plans,
 		IsProof: o.IsProof,
+		Story:   o.Story,
 	}
 }
 
@@ -79,7 +81,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if c.startsWithWipe() && !c.wasWipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
 	}
-	o := Outcome{Kind: findingKindOf(res.Reason), Why: res.Why, At: AtEnd}
+	o := Outcome{Kind: findingKindOf(res.Reason), Why: res.Why, At: AtEnd, Story: res.Story}
 	if res.Guarantee != nil {
 		o.Guarantee = *res.Guarantee
 	}

@@ -11,6 +11,7 @@ import (
 	"brownout/internal/quantity"
 	htmlpage "brownout/internal/report/html"
 	"brownout/internal/report/summary"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -153,7 +154,8 @@ func (f *Finding) describe(label, unit string, reproduction []summary.Row) descr
 	if d.reason != f.Why {
 		rows = append(rows, summary.Row{Label: "Evidence", Text: f.Why, IsDetail: true})
 	}
-	d.section.Rows = append(rows, commandRows(f.File, f.Run)...)
+	d.section.Rows = append(rows, nextSteps(f.File, f.Run, f.Story)...)
+	d.section.Story = f.Story
 	d.section.Timeline = f.Timeline.ForPage(d.kind)
 	if len(f.PrefixFailureRates) > 1 {
 		chart := newFailureRateChart(f)
@@ -207,19 +209,30 @@ func (r FailedRecovery) describe() describedFailure {
 	return describedFailure{
 		label: "Stuck", kind: "the store did not recover", reason: r.Why,
 		section: summary.Section{
-			Rows: append(rows, commandRows(r.File, r.Run)...), Timeline: r.Timeline.ForPage(noRecovery),
+			Rows:     append(rows, nextSteps(r.File, r.Run, r.Story)...),
+			Timeline: r.Timeline.ForPage(noRecovery),
+			Story:    r.Story,
 		},
 	}
 }
 
-// commandRows returns the commands that run a failure's scenario file, if it has one, and that show its run.
-func commandRows(file, runDir string) (rows []summary.Row) {
+// nextSteps returns the log to read, and the commands that run a failure's scenario file and that show its run. story
+// may be nil, and file may be empty.
+func nextSteps(file, runDir string, story *run.Story) (rows []summary.Row) {
+	if advice := text.AdviseOnStory(story); advice != "" {
+		rows = append(rows, summary.Row{Label: "Next", Text: advice + ", in the failed run"})
+	}
 	if file != "" {
 		rows = append(rows, summary.Row{Label: "Reproduce", Command: []string{"run", file}, NeedsRoot: true, Link: file})
 	}
-	return append(rows, summary.Row{
+	rows = append(rows, summary.Row{
 		Label: "Failed run", Command: []string{"show", runDir}, Link: filepath.Join(runDir, htmlpage.FileName),
 	})
+
+	for i := range rows {
+		rows[i].IsNextStep = true
+	}
+	return rows
 }
 
 // limitRows returns the reasons for which the search may have missed a failure.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
 	"brownout/internal/report/text"
@@ -156,25 +157,32 @@ func (e TimelineEntry) bars() (bars []summary.Bar) {
 	return bars
 }
 
-// RestoreTimelines reads the timelines that the report of an older version lacks from the runs that still exist.
+// RestoreTimelines reads the timelines and the stories that the report of an older version lacks from the runs that
+// still exist.
 func (f *Findings) RestoreTimelines() {
-	restore := func(t **Timeline, runDir string) {
+	restore := func(t **Timeline, story **run.Story, runDir string) {
 		if *t == nil {
 			*t = ReadTimeline(runDir, Case{}.OutcomeOf)
 		}
+		if *story == nil {
+			res, _ := run.ReadResult(run.FS(runDir)) // Without a result, there is no story.
+			judge.AddStory(run.FS(runDir), &res)
+			*story = res.Story
+		}
 	}
 
-	for i := range f.Violations {
-		restore(&f.Violations[i].Timeline, f.Violations[i].Run)
-	}
 	for i := range f.FailedRecoveries {
-		restore(&f.FailedRecoveries[i].Timeline, f.FailedRecoveries[i].Run)
+		r := &f.FailedRecoveries[i]
+		restore(&r.Timeline, &r.Story, r.Run)
 	}
 	for i := range f.Pending {
-		restore(&f.Pending[i].Timeline, f.Pending[i].Run)
+		p := &f.Pending[i]
+		restore(&p.Timeline, &p.Story, p.Run)
 	}
-	for i := range f.Unconfirmed {
-		restore(&f.Unconfirmed[i].Timeline, f.Unconfirmed[i].Run)
+	for _, findings := range [][]Finding{f.Violations, f.Unconfirmed} {
+		for i := range findings {
+			restore(&findings[i].Timeline, &findings[i].Story, findings[i].Run)
+		}
 	}
 }
 

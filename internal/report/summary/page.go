@@ -14,6 +14,7 @@ import (
 	"brownout/internal/escape"
 	"brownout/internal/escape/secret"
 	"brownout/internal/report/plot"
+	"brownout/internal/report/text"
 	"brownout/internal/report/theme"
 	"brownout/internal/run"
 )
@@ -30,7 +31,8 @@ func (s Summary) WritePage(path string) error {
 		"layout":      layOutTimeline,
 		"base":        filepath.Base,
 		"svg":         func(c *plot.Chart) template.HTML { return template.HTML(c.SVG()) },
-	}).Parse(pageSource)
+		"story":       text.NewStoryPage,
+	}).Parse(pageSource + text.StoryTemplate)
 	if err != nil {
 		return err
 	}
@@ -44,7 +46,7 @@ func (s Summary) WritePage(path string) error {
 	if err := page.Execute(&b, data); err != nil {
 		return fmt.Errorf("render %s: %w", path, err)
 	}
-	return run.WriteFile(path, b.Bytes())
+	return run.WriteFile(path, []byte(escape.NonGraphic(b.String())))
 }
 
 // pageSections returns the sections in the order of the page, and separately their parts on what was not tried.
@@ -84,8 +86,8 @@ func rowsAt(p Placement, all []Row) (rows []Row) {
 	return rows
 }
 
-// visibleText masks the secrets in text, and spells out its control characters.
-func visibleText(text string) string { return escape.NonGraphic(secret.Mask(text)) }
+// visibleText masks the secrets in s, and spells out its control characters.
+func visibleText(s string) string { return escape.NonGraphic(secret.Mask(s)) }
 
 // relativeURL returns the URL of file from a page in dir, or "" if the file does not exist.
 func relativeURL(dir, file string) string {

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"brownout/internal/escape"
 	"brownout/internal/escape/secret"
 	"brownout/internal/report/text"
+	"brownout/internal/run"
 )
 
 const (
@@ -39,17 +41,52 @@ func (s Screen) Print(w io.Writer, summary Summary) error {
 		return err
 	}
 	out.WriteString(strings.TrimSpace(head.String()) + "\n")
+
+	var lastStory *run.Story
+	var lastRows []Row
 	for _, section := range summary.Sections {
-		gap := "\n"
-		for _, row := range section.Rows {
-			if !row.IsDetail || s.Terminal.Details {
-				out.WriteString(gap + s.formatRow(row) + "\n")
-				gap = ""
-			}
+		rows := section.Rows
+		endsScreen := section.Story != nil && lastStory == nil
+		if endsScreen {
+			lastStory = section.Story
+			lastRows = slices.DeleteFunc(slices.Clone(rows), func(row Row) bool { return !row.IsNextStep })
+			rows = slices.DeleteFunc(slices.Clone(rows), func(row Row) bool { return row.IsNextStep })
+		}
+
+		out.WriteString(asParagraph(s.formatRows(rows)))
+		if section.Story != nil && !endsScreen && s.Terminal.Details {
+			out.WriteString(s.formatStory(section.Story, ""))
 		}
 	}
+
+	end := s.formatRows(append(lastRows, summary.Footer...))
+	if lastStory != nil {
+		end = s.formatStory(lastStory, end) + end
+	}
+	out.WriteString(asParagraph(end))
+
 	_, err = io.WriteString(escape.RawWriter(w), out.String()) // All text is escaped, and the verdict may have a colour.
 	return err
+}
+
+func asParagraph(lines string) string {
+	if lines == "" {
+		return ""
+	}
+	return "\n" + lines
+}
+
+func (s Screen) formatStory(story *run.Story, following string) string {
+	return secret.Mask(s.Terminal.FormatStory(story, following))
+}
+
+func (s Screen) formatRows(rows []Row) (lines string) {
+	for _, row := range rows {
+		if !row.IsDetail || s.Terminal.Details {
+			lines += s.formatRow(row) + "\n"
+		}
+	}
+	return lines
 }
 
 func (s Screen) formatRow(row Row) string {

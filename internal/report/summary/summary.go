@@ -17,6 +17,8 @@ type Summary struct {
 	Headline string // the answer in a few words
 	Reason   string // a sentence that supports the headline; optional
 	Sections []Section
+	// Footer has the last rows of the screen, such as the location of the page.
+	Footer []Row
 }
 
 // HasDetails reports whether the summary has a row that the screen shows only with --details.
@@ -34,7 +36,9 @@ type Section struct {
 	Table *Table      // optional
 
 	Timeline *Timeline // optional; the page shows it above the rows
-	Untried  *Table    // optional; the page folds it away at its end
+	// Story is optional, and replaces Timeline. The screen ends with the first story, and --details shows all.
+	Story   *run.Story
+	Untried *Table // optional; the page folds it away at its end
 	// IsFootnote moves the section behind the others on the page.
 	IsFootnote bool
 }
@@ -51,7 +55,9 @@ type Row struct {
 	// IsDetail is set for a row that the screen shows only with --details.
 	IsDetail bool
 	IsUncut  bool // whether the screen shows a long text whole, even without --details
-	OnPage   Placement
+	// IsNextStep is set for a row that follows the story of its section.
+	IsNextStep bool
+	OnPage     Placement
 }
 
 // A Placement is where the page shows a row.

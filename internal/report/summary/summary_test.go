@@ -70,3 +70,31 @@ func TestPageEscapesTextAndLinksOnlyToExistingFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestScreenEndsWithTheFirstStoryAndItsNextSteps(t *testing.T) {
+	finding := func(title string) Section {
+		return Section{
+			Story: &run.Story{Title: title, Steps: []run.StoryStep{{Node: "n1", Text: "exited", IsEvidence: true}}},
+			Rows:  []Row{{Label: "Reproduce", Text: "run " + title, IsNextStep: true}, {Label: "Rate", Text: "always"}},
+		}
+	}
+	s := Summary{
+		Verdict:  run.Fail,
+		Sections: []Section{finding("first"), finding("second"), {Rows: []Row{{Label: "Coverage", Text: "some"}}}},
+		Footer:   []Row{{Label: "Report", Text: "hunt.html"}},
+	}
+	const end = "Coverage   some\n\nStory      first\n✗ 0.000s n1 exited\nReproduce  run first\nReport     hunt.html\n"
+
+	for _, details := range []bool{false, true} {
+		var b strings.Builder
+		if err := (Screen{Terminal: text.Terminal{Details: details}}).Print(&b, s); err != nil {
+			t.Fatal(err)
+		}
+
+		got := b.String()
+		hasSecondStory := strings.Contains(got, "Story      second")
+		if !strings.HasSuffix(got, end) || strings.Count(got, "Reproduce") != 2 || hasSecondStory != details {
+			t.Errorf("with details = %t:\n%s", details, got)
+		}
+	}
+}

@@ -34,6 +34,7 @@ func showRun(ctx context.Context, o *console.Output, dir string) error {
 	}
 	// If the history cannot be read, the latency table of an older run shows reads and writes together.
 	_ = judge.AddReadWriteLatency(ctx, run.FS(dir), &res)
+	judge.AddStory(run.FS(dir), &res)
 	return o.PrintResult(res, dir)
 }
 
@@ -204,7 +205,7 @@ func printSummary(o *console.Output, s summary.Summary, dir string) error {
 	if location != nil && s.HasDetails() && !o.Term.Details {
 		location = append(location, summary.Row{Label: "Details", Command: []string{"show", "--details", dir}})
 	}
-	s.Sections = append(s.Sections, summary.Section{Rows: location})
+	s.Footer = location
 	screen := summary.Screen{Terminal: o.Term, CommandLine: func(args []string, needsRoot bool) string {
 		if needsRoot {
 			return console.SudoCommandLine(args...)
