@@ -17,14 +17,15 @@ import (
 )
 
 // clientSpec returns the spec of a program's client field. The field holds the name of a built-in client, the command
-// of a client program, or the settings of the client for S3 or for a key-value API.
+// of a client program, or the settings of a built-in client.
 func clientSpec(p func() *plan.Program) *spec.Spec {
 	sp := commandSpec("with `kind: exec` or `compose`, the client that sends the load. Name a built-in client ("+
-		strings.Join(program.Protocols, ", ")+", s3), give the settings of `s3` or `http`, or give the command of "+
+		strings.Join(program.Protocols, ", ")+", s3), give a client's settings, or give the command of "+
 		"your own client program", "redis", func() *[]string { return &p().Client })
 	sp.BeforeDecode = func(*yamldoc.Node) {
 		p().Client = nil
 		p().API = nil
+		p().UnknownErrors = nil
 	}
 	setCommand := sp.Scalar.Set
 	sp.Scalar.Set = func(text string) error {
@@ -49,10 +50,70 @@ func clientSpec(p func() *plan.Program) *spec.Spec {
 		spec.Optional(plan.S3Client, use(s3Spec(&s3), plan.ClientAPI{S3: &s3})),
 		spec.Optional(plan.HTTPClient, use(keyValueAPISpec(&mapping), plan.ClientAPI{HTTP: &mapping})),
 	}
+	for _, protocol := range plan.Protocols {
+		if protocol.ErrorPattern != "" {
+			sp.Fields = append(sp.Fields, spec.Optional(protocol.Name, protocolSpec(protocol.Name, p)))
+		}
+	}
 	sp.OneOf = sp.FieldNames()
 	sp.OneOfNoun = "client"
 	return sp
 }
+
+// protocolSpec returns the spec of the settings of the built-in client with the given name.
+func protocolSpec(name string, p func() *plan.Program) *spec.Spec {
+	entry := &spec.Scalar{Example: "TRYAGAIN", Set: func(text string) error {
+		if err := checkUnknownError(text); err != nil {
+			return err
+		}
+		p().UnknownErrors = append(p().UnknownErrors, text)
+		return nil
+	}}
+	unknown := &spec.Spec{
+		Doc: "the error replies after which the outcome of a write is unknown, because your program may have " +
+			"applied it. The client neither sends such a write again nor records it as failed. An entry matches " +
+			"a reply that contains it in the same letter case, and `*` stands for any text",
+		Scalar:   entry,
+		MaxItems: 50,
+		ItemSpec: func(int) *spec.Spec { return &spec.Spec{Doc: "a part of an error reply", Scalar: entry} },
+	}
+
+	return &spec.Spec{
+		Doc:          "the settings of the built-in client for this protocol",
+		BeforeDecode: func(*yamldoc.Node) { p().Client = []string{name} },
+		RejectedKeys: map[string]string{
+			"rejected": "the protocol decides which errors mean that a write had no effect; list exceptions in unknown",
+		},
+		Fields: []spec.Field{spec.Optional("unknown", unknown)},
+	}
+}
+
+// checkUnknownError rejects an entry of the field unknown that is unlikely to match the replies that the user means.
+func checkUnknownError(text string) error {
+	switch {
+	case strings.TrimSpace(text) == "":
+		return &spec.HintedError{
+			Msg:  "the error reply is empty",
+			Hint: `write a part of the reply, such as its code, or "*" for every error`,
+		}
+	case strings.HasPrefix(text, "-"):
+		return &spec.HintedError{
+			Msg:  fmt.Sprintf("%q starts with -, which marks an error in Redis's protocol and is not part of its text", text),
+			Hint: "remove the -",
+		}
+	case errorCodeListRegexp.MatchString(text):
+		return &spec.HintedError{
+			Msg:  fmt.Sprintf("%q is one text, not a list", text),
+			Hint: "write [" + strings.Join(errorCodeRegexp.FindAllString(text, -1), ", ") + "]",
+		}
+	}
+	return nil
+}
+
+var (
+	errorCodeRegexp     = regexp.MustCompile(`[A-Z0-9]+`)
+	errorCodeListRegexp = regexp.MustCompile(`^[A-Z0-9]+( *[,|] *[A-Z0-9]+)+$`)
+)
 
 func s3Spec(api *plan.S3API) *spec.Spec {
 	const login = "write target.auth: {user: ACCESS_KEY, password: SECRET_KEY}"

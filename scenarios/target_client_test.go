@@ -129,3 +129,38 @@ func TestReplyOfGetHasShortAndLongForms(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownErrorsOfAClientReachThePlan(t *testing.T) {
+	for fields, want := range map[string]string{
+		"redis":                        "[redis] []",
+		"{redis: {}}":                  "[redis] []",
+		"{redis: {unknown: TRYAGAIN}}": "[redis] [TRYAGAIN]",
+		"{etcd: {unknown: [no leader, dropped]}}":                      "[etcd] [no leader dropped]",
+		"{mysql: {unknown: [1290]}}":                                   "[mysql] [1290]",
+		"{redis: {unknown: MOVED}}\n  groups: {a: {nodes: 2}}":         "[redis] [MOVED]",
+		"{redis: {unknown: MOVED}}\n  groups: {a: {client: redis}}":    "[redis] []",
+		"redis\n  groups: {a: {client: {postgres: {unknown: 25006}}}}": "[postgres] [25006]",
+	} {
+		p := resolveClientScenario(t, "  client: "+fields).Target.ReplicaProgram()
+		if got := fmt.Sprint(p.Client, p.UnknownErrors); got != want {
+			t.Errorf("client: %s: got %s, want %s", fields, got, want)
+		}
+	}
+}
+
+func TestInvalidUnknownErrorsAreRejected(t *testing.T) {
+	for text, want := range map[string]string{ // each case has its error on the last line
+		`{redis: {unknown: [MOVED, " "]}}`:     "is empty",
+		"{redis: {unknown: -TRYAGAIN}}":        "remove the -",
+		`{redis: {unknown: "MOVED|TRYAGAIN"}}`: "write [MOVED, TRYAGAIN]",
+		"{redis: {rejected: [BUSY]}}":          "list exceptions in unknown",
+		"redis\n  groups:\n    a: {nodes: 1}\n    b: {client: {redis: {unknown: MOVED}}}": "replicas differ in client",
+	} {
+		text = clientScenario + "  client: " + text
+		_, err := Parse([]byte(text), "x.yaml")
+		e, ok := errors.AsType[*Error](err)
+		if !ok || !strings.Contains(e.Msg+e.Hint, want) || e.Line != strings.Count(text, "\n")+1 {
+			t.Errorf("%s\n%v\nwant %q on the last line", text, err, want)
+		}
+	}
+}

@@ -311,12 +311,16 @@ func (t *Target) validateGroup(
 		}
 		out = append(out, at)
 	}
-	if g.Serves && (!slices.Equal(p.Client, t.replicaPrograms()[0].Client) ||
-		!reflect.DeepEqual(p.API, t.clientAPI())) {
+	if g.Serves && !haveSameClient(p, t.replicaPrograms()[0]) {
 		out = append(out,
 			spec.Problem{Path: path + "client", Msg: "replicas differ in client", Hint: "set target.client"})
 	}
 	return out
+}
+
+func haveSameClient(a, b *plan.Program) bool {
+	return slices.Equal(a.Client, b.Client) && reflect.DeepEqual(a.API, b.API) &&
+		slices.Equal(a.UnknownErrors, b.UnknownErrors)
 }
 
 func (t *Target) validateSetup(nodeInfos []program.NodeInfo) (out []spec.Problem) {

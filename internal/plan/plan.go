@@ -252,6 +252,9 @@ type Program struct {
 	// API is set if the built-in client for S3 or for a key-value API sends the load. Client then holds its name.
 	API *ClientAPI `json:"client_api,omitempty"`
 
+	// UnknownErrors lists the error replies after which the built-in client takes the outcome of a write as unknown.
+	UnknownErrors []string `json:"unknown_errors,omitempty"`
+
 	// Guarantees holds the consistency and durability guarantees that the scenario declares.
 	Guarantees map[string]string `json:"guarantees,omitempty"`
 

@@ -9,14 +9,31 @@ type Protocol struct {
 	// Workloads lists the workloads that the client supports. nil means the workloads of the built-in target that has
 	// the protocol's name.
 	Workloads []string
+	// ErrorPattern is a regular expression for an error reply as a history records it. Its group identifies the error,
+	// and can be an entry of [Program.UnknownErrors]. It is "" if the client takes no error reply as "not applied".
+	ErrorPattern string
 }
 
 // Protocols has one row for each built-in client. Package target has the code that connects with each of them.
 var Protocols = []Protocol{
-	{Name: "redis", Port: 6379, Roles: true},
-	{Name: "etcd", Port: 2379, Roles: true},
-	{Name: "postgres", Port: 5432, Roles: true, SQL: true, Workloads: []string{"kv", "txn"}},
-	{Name: "mysql", Port: 3306, Roles: true, SQL: true, Workloads: []string{"kv", "txn"}},
+	{Name: "redis", Port: 6379, Roles: true, ErrorPattern: `^(ERR [^':]*\w|ASK|OOM|[A-Z]{4,})\b`},
+	{Name: "etcd", Port: 2379, Roles: true, ErrorPattern: `^rpc error: code = \w+ desc = (.+)`},
+	{
+		Name:         "postgres",
+		Port:         5432,
+		Roles:        true,
+		SQL:          true,
+		Workloads:    []string{"kv", "txn"},
+		ErrorPattern: `ERROR: .*\((SQLSTATE \w+)\)`,
+	},
+	{
+		Name:         "mysql",
+		Port:         3306,
+		Roles:        true,
+		SQL:          true,
+		Workloads:    []string{"kv", "txn"},
+		ErrorPattern: `\b(Error \d+)\b`,
+	},
 	{Name: "amqp", Port: 5672, Workloads: []string{"queue"}},
 }
 

@@ -8,7 +8,7 @@ func NoReplyAttempt(sent bool, err error) Attempt {
 	if sent {
 		return Attempt{Result: OutcomeUnknown, Err: err, Broken: true}
 	}
-	return Attempt{Result: NotApplied, Err: err, Broken: true}
+	return Attempt{Result: NotApplied, Err: err, Broken: true, Unsent: true}
 }
 
 // ConnectionLimitAttempt returns the Attempt for a request that a server rejected because it has too many connections.

@@ -85,6 +85,7 @@ type Attempt struct {
 	// From is the address of the node that replied, if that is not the requested node, as in a read from a replica.
 	From        string
 	Broken      bool // the node did not reply at all, so the next attempt should use another node
+	Unsent      bool // the operation never left the client, so Err is no reply to it
 	SawElection bool // the reply shows that a leader election has taken place
 
 	timedOut bool // the client reached the node, and waited until the deadline
@@ -131,6 +132,7 @@ type Client struct {
 	membership     membership
 	direct         directClient
 	shardOf        func(key string) int
+	unknownErrors  UnknownErrors
 	isExtra        bool // see [workload.Cluster.Extra]
 	defersConnects bool // see [workload.Cluster.DefersConnects]
 
@@ -322,7 +324,7 @@ func (c *Client) routeAndSend(
 	c.adaptToMembership()
 	if s, ok := c.caller.(ReplicaRouter); ok && s.Spreads(req) {
 		addr := cmp.Or(c.leaders[shard], c.suspectLeaders[shard].addr, c.endpoints[c.nextEndpoint()].Addr)
-		a := c.caller.Call(ctx, addr, deadline, req)
+		a := c.unknownErrors.apply(req, c.caller.Call(ctx, addr, deadline, req))
 		a.From = cmp.Or(a.From, addr)
 		if a.Result == Redirected {
 			a.Result = NotApplied
@@ -359,7 +361,7 @@ func (c *Client) routeAndSend(
 				return Attempt{Result: Refused, Err: vetoErr, From: addr}, nil
 			}
 		}
-		a := Attempt{Result: NotApplied, Err: err, Broken: true}
+		a := NoReplyAttempt(false, err)
 		if err == nil {
 			a = c.caller.Call(ctx, addr, deadline, req)
 			a.timedOut = time.Until(deadline) < minBackoff
@@ -368,7 +370,9 @@ func (c *Client) routeAndSend(
 		if a.Result == Redirected && (c.nodeName(a.To) == "" || redirects == maxRedirects) {
 			a.Result = NotApplied
 		}
+		// A reply that leaves the outcome unknown still shows where to send the next operation.
 		c.updateRouting(shard, addr, sent, req, a)
+		a = c.unknownErrors.apply(req, a)
 		a.From = cmp.Or(a.From, addr)
 		if a.Result != Redirected {
 			return a, nil

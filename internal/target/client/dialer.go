@@ -63,7 +63,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		shardOf: func(string) int { return 0 }, followersRedirect: d.Redirects != nil && d.Redirects(to),
 		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1},
 		isExtra: to.Extra, defersConnects: to.DefersConnects, keepsSlowNodes: to.KeepsSlowNodes,
-		readsOneReplica: to.ReadsOneReplica,
+		readsOneReplica: to.ReadsOneReplica, unknownErrors: UnknownErrorsOf(to.Options),
 	}
 	switch to.Routing {
 	case "leader", "":

@@ -218,6 +218,7 @@ func (p *project) nodeGroups() (groups []plan.Group) {
 		if s.isReplica {
 			program.Client = p.targetDefaults.Client
 			program.API = p.clientAPI()
+			program.UnknownErrors = p.targetDefaults.UnknownErrors
 			program.Database = p.database()
 			program.Leader = p.targetDefaults.Leader
 			program.Position = o.positionOr(p.targetDefaults.Position)

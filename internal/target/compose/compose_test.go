@@ -49,6 +49,16 @@ func resolveProject(t *testing.T, text string, services map[string]Override, mor
 	return Resolve(spec, plan.Program{Port: 7000, Client: []string{"redis"}, Env: map[string]string{"TAG": "1"}}, ".")
 }
 
+func TestReplicasGetTheUnknownErrorsOfTheClient(t *testing.T) {
+	resolveProject(t, `services: {db: {image: "db:1"}}`, nil) // writes the project's files
+
+	shared := plan.Program{Port: 7000, Client: []string{"redis"}, UnknownErrors: []string{"TRYAGAIN"}}
+	r := Resolve(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, shared, ".")
+	if len(r.Groups) != 1 || len(r.Groups[0].Program.UnknownErrors) != 1 {
+		t.Errorf("groups %+v, errors %v", r.Groups, r.Errors)
+	}
+}
+
 func TestServiceSettingsAreMergedWithImageConfig(t *testing.T) {
 	r := resolveProject(t, `
 services:

@@ -178,7 +178,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, requireLeader), deadline)
 	defer cancel()
 	if err := c.Open(ctx, addr, deadline); err != nil {
-		return client.Attempt{Result: client.NotApplied, Err: err, Broken: true}
+		return client.NoReplyAttempt(false, err)
 	}
 	conn := c.conns[addr]
 	var answer catalog.Answer
@@ -196,6 +196,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Reply: reply, SawElection: elected}
 	}
 	a := client.Attempt{Err: err}
+	_, a.Unsent = errors.AsType[loginError](err)
 	a.Result, a.Broken = classifyError(err, req.Kind.IsRead())
 	if a.Broken {
 		a.Err = &client.NoAnswerError{Err: err}

@@ -160,6 +160,12 @@ func (t *Target) resolveClient(dir string) error {
 
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (string, map[string]string) {
+	protocol, options := t.protocolAndOwnOptions()
+	return protocol, client.UnknownErrors(t.spec.UnknownErrors).AddTo(options)
+}
+
+// protocolAndOwnOptions returns the client protocol, and the options that only this protocol has.
+func (t *Target) protocolAndOwnOptions() (string, map[string]string) {
 	if t.clientProtocol == "" {
 		return "", nil
 	}

@@ -71,12 +71,14 @@ type caller struct {
 	slotRanges plan.Slots
 	// movedSlots maps each slot that a MOVED reply has redirected to the address of its new owner.
 	movedSlots map[int]string
+	// unknownErrors lists the replies after which a write must not be sent again.
+	unknownErrors client.UnknownErrors
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
 	c := &caller{
 		to: to, sentinelPort: to.Options[optSentinel], slotRanges: slotRangesFromOptions(to),
-		movedSlots: map[int]string{},
+		movedSlots: map[int]string{}, unknownErrors: client.UnknownErrorsOf(to.Options),
 	}
 	c.consumerName = "c" + strconv.FormatInt(consumerCount.Add(1), 10)
 	c.conns = newAuthenticatedConns(to.Access, to.Connect)
@@ -149,7 +151,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	case c.Spreads(req):
 		return c.readFromReplica(ctx, addr, deadline, req)
 	case c.isWriteToReplica(addr, req):
-		return client.Attempt{Result: client.Redirected, To: c.primary, Err: errors.New("a replica")}
+		return client.Attempt{Result: client.Redirected, To: c.primary, Err: errors.New("a replica"), Unsent: true}
 	}
 	a := c.send(ctx, addr, deadline, req)
 	if a.Result == client.Redirected && slices.Contains(c.nodeAddrs, a.To) {

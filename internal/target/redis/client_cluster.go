@@ -53,6 +53,7 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 		delete(c.movedSlots, slot)
 	case a.Result == client.Redirected:
 		c.movedSlots[slot] = a.To
+	case c.unknownErrors.Covers(req, a): // To follow the redirect would send the write again.
 	default: // This is an ASK redirect: the slot is migrating, and the redirect applies only to this key.
 		to := a.To
 		a = c.sendWithAsking(ctx, to, deadline, req, true)

@@ -133,7 +133,9 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		c.drop(addr)
 		return client.NoReplyAttempt(false, err)
 	case !serves:
-		return c.redirect(addr, errors.New("the node is a standby or read-only"))
+		a := c.redirect(addr, errors.New("the node is a standby or read-only"))
+		a.Unsent = true
+		return a
 	}
 	rep, at, err := execute(s, req, c.isolationLevel)
 	if err == nil {
@@ -170,6 +172,7 @@ func newFailedAttempt(class errorClass, stage operationStage, err error) client.
 	switch {
 	case stage == stageUnsent:
 		a.Result = client.NotApplied
+		a.Unsent = true
 	case class == classConflict, class == classLockTimeout && stage == stageOpen:
 		a.Err = fmt.Errorf("%w: %w", history.ErrAborted, err)
 	case stage == stageCommitting:
