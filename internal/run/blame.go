@@ -72,7 +72,8 @@ const (
 type Breach struct {
 	Verdict string `json:"verdict"` // "broken", "not_promised", "undeclared" or "unknown"
 	Text    string `json:"text"`    // an explanation in a full sentence, shown under the run's verdict
-	// Remedy is set if the scenario expects a property that it declares as not guaranteed.
+	// Remedy is set if the scenario may be at fault: it expects a property that it declares as not guaranteed, or the
+	// violation rests on an error reply that the client took as "not applied".
 	Remedy string `json:"remedy,omitempty"`
 }
 

@@ -12,10 +12,21 @@ import (
 	"brownout/checker/txn"
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/checkers"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+)
+
+// These guarantees have no declaration of their own, because they follow from the declared ones.
+const (
+	readsWrittenValues = "a read returns only values that were written"
+	refusalHasNoEffect = "a write that it reports as not applied has no effect"
+	appliesOnce        = "a write takes effect at most once"
+	swapsOnlyOnMatch   = "a cas swaps only if the key holds the expected value"
+	writesInOrder      = "the writes of a key take effect in one order, each on the result of the previous one"
+	replicasAgree      = "replicas that have caught up hold the same data"
 )
 
 // assessGuarantees compares the run's violations with the guarantees that the store documents. It returns nil if the
@@ -53,16 +64,7 @@ func (j *judgement) assessGuarantees() *run.Breach {
 		}
 	}
 	for _, v := range j.res.Consistency.Violations {
-		switch v.Label {
-		case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
-			all = append(all, j.assessStaleRead(g, v.At))
-		case "phantom value", "read from the future":
-			all = append(all, j.assessUnwrittenValue(g, v.At))
-		case "lost acknowledged write", "lost append", "missing append", "resurrected value":
-			all = append(all, j.assessMissingWrite(g, v))
-		default:
-			all = append(all, j.assessAgainstGuarantee(g.Durability, v.At))
-		}
+		all = append(all, j.assessConflict(g, v))
 	}
 	if len(all) == 0 && j.res.Consistency.Verdict == string(checker.Illegal) {
 		all = append(all, j.assessStaleRead(g, math.MaxInt64))
@@ -71,7 +73,7 @@ func (j *judgement) assessGuarantees() *run.Breach {
 		all = append(all, j.assessMissingWrite(g, run.Conflict{At: math.MaxInt64, Key: j.res.Durability.Lost[0].Key}))
 	}
 	if j.res.Replicas.Verdict == findings.Diverged {
-		all = append(all, j.assessAgainstGuarantee(g.Durability, math.MaxInt64))
+		all = append(all, j.assessUnlessDataLost(g, replicasAgree, math.MaxInt64))
 	}
 	if len(all) == 0 {
 		return nil
@@ -81,6 +83,46 @@ func (j *judgement) assessGuarantees() *run.Breach {
 		return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
 	})
 	return new(withStrictPowerLossCaveat(worst, faultsBeforeViolation(j.res)))
+}
+
+// assessConflict decides which guarantee a conflict of the key-value check concerns, and whether it breaks it.
+func (j *judgement) assessConflict(g *run.Guarantees, v run.Conflict) run.Breach {
+	b := j.assessByLabel(g, v)
+	remedy := checkers.RemedyForErrorReplies(j.rec.Plan.Target.ReplicaProgram(), v)
+	if remedy == "" {
+		return b
+	}
+
+	// Whatever the conflict looks like, it comes from a write that took effect in spite of its error reply.
+	if b.Verdict == run.GuaranteeBroken {
+		b = j.assessBasicGuarantee(g, refusalHasNoEffect, v.At)
+	}
+	b.Remedy = cmp.Or(b.Remedy, remedy)
+	return b
+}
+
+func (j *judgement) assessByLabel(g *run.Guarantees, v run.Conflict) run.Breach {
+	switch v.Label {
+	case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
+		return j.assessStaleRead(g, v.At)
+	case "lost acknowledged write", "lost append", "missing append", "resurrected value":
+		return j.assessMissingWrite(g, v)
+	case "phantom value", "read from the future":
+		return j.assessBasicGuarantee(g, readsWrittenValues, v.At)
+	case checkers.LabelAbortedWrite:
+		return j.assessBasicGuarantee(g, refusalHasNoEffect, v.At)
+	case checkers.LabelDoubleApply:
+		return j.assessBasicGuarantee(g, appliesOnce, v.At)
+	case "cas ignored its expectation":
+		return j.assessBasicGuarantee(g, swapsOnlyOnMatch, v.At)
+	case "reordered appends": // No lost write can explain this order.
+		if b := j.assessAgainstGuarantee(g.Consistency, v.At); b.Verdict == run.GuaranteeBroken {
+			return b
+		}
+	}
+
+	// This leaves "lost update", "diverging appends" and "append in two places".
+	return j.assessUnlessDataLost(g, writesInOrder, v.At)
 }
 
 // assessStaleRead decides whether an anomaly that looks like a stale read breaks a guarantee. A lost write would look
@@ -117,17 +159,27 @@ func (j *judgement) assessMissingWrite(g *run.Guarantees, v run.Conflict) run.Br
 	return writes
 }
 
-// assessUnwrittenValue decides whether a read of a value that no client wrote breaks a guarantee. Even the weakest
-// guarantee forbids such a read.
-func (j *judgement) assessUnwrittenValue(g *run.Guarantees, at int64) run.Breach {
-	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
+// assessBasicGuarantee decides whether an anomaly that neither a stale read nor a lost write can cause breaks a
+// guarantee. Even the weakest declaration implies the given one.
+func (j *judgement) assessBasicGuarantee(g *run.Guarantees, guarantee string, at int64) run.Breach {
+	if declaresNeitherReadsNorWrites(g) {
 		return j.assessAgainstGuarantee(g.Consistency, at)
 	}
-	return j.assessAgainstGuarantee(run.Claim{
-		Promised: run.PromisedYes,
-		Text:     "a read returns only values that were written",
-	},
-		at)
+	return j.assessAgainstGuarantee(run.Claim{Promised: run.PromisedYes, Text: guarantee}, at)
+}
+
+// assessUnlessDataLost decides whether an anomaly breaks the given guarantee, which holds only while the store loses no
+// write. If the store may have lost one, the result says so instead.
+func (j *judgement) assessUnlessDataLost(g *run.Guarantees, guarantee string, at int64) run.Breach {
+	writes := j.assessAgainstGuarantee(g.Durability, at)
+	if writes.Verdict == run.GuaranteeBroken || declaresNeitherReadsNorWrites(g) {
+		return j.assessBasicGuarantee(g, guarantee, at)
+	}
+	return writes
+}
+
+func declaresNeitherReadsNorWrites(g *run.Guarantees) bool {
+	return g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared
 }
 
 // assessAgainstGuarantee decides whether an anomaly at the given time breaks the documented guarantee c, and explains

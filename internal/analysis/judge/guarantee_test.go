@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/checker"
+	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
@@ -53,7 +54,18 @@ func TestAnomalyIsJudgedAgainstTheStoresReadAndWriteGuarantees(t *testing.T) {
 		{"lost append", yes, yes, brokenBreach("writes")},
 		{"lost append", no, yes, unpromisedBreach("reads")},
 		{"lost append", no, no, unpromisedBreach("writes")},
-		{"lost update", no, yes, brokenBreach("writes")},
+		{"lost update", no, yes, brokenBreach(writesInOrder)},
+		{"lost update", yes, no, unpromisedBreach("writes")},
+		{"lost update", undeclared, undeclared, undeclaredBreach("reads")},
+		{"diverging appends", yes, yes, brokenBreach(writesInOrder)},
+		{"append in two places", no, no, unpromisedBreach("writes")},
+		{"reordered appends", yes, no, brokenBreach("reads")},
+		{"reordered appends", no, yes, brokenBreach(writesInOrder)},
+		{"aborted write observed", yes, yes, brokenBreach(refusalHasNoEffect)},
+		{"aborted write observed", no, no, brokenBreach(refusalHasNoEffect)},
+		{"aborted write observed", undeclared, undeclared, undeclaredBreach("reads")},
+		{"double apply", yes, yes, brokenBreach(appliesOnce)},
+		{"cas ignored its expectation", no, no, brokenBreach(swapsOnlyOnMatch)},
 	} {
 		c := run.Consistency{Verdict: string(checker.Illegal), Violations: []run.Conflict{{Label: tt.label}}}
 		j := &judgement{rec: &record.Record{}, res: &run.Result{Consistency: c}}
@@ -68,6 +80,8 @@ func TestBrokenGuaranteeIsReportedInPreferenceToAnAnomalyTheStoreAllows(t *testi
 	violated := run.Result{Checks: []run.Check{{Verdict: run.Violation}}}
 	lost := run.Durability{Lost: []run.LostWrite{{Key: "k"}}}
 	stale := run.Consistency{Violations: []run.Conflict{{Label: "stale read"}}}
+	var diverged run.Result
+	diverged.Replicas.Verdict = findings.Diverged
 	for _, tt := range []struct {
 		name, workload string
 		res            run.Result
@@ -77,6 +91,7 @@ func TestBrokenGuaranteeIsReportedInPreferenceToAnAnomalyTheStoreAllows(t *testi
 		{"an unexplained violation", "", run.Result{Consistency: illegal}, new(unpromisedBreach("reads"))},
 		{"a lost write", "", run.Result{Durability: lost}, new(brokenBreach("writes"))},
 		{"a stale read and a loss", "", run.Result{Consistency: stale, Durability: lost}, new(brokenBreach("writes"))},
+		{"diverged replicas", "", diverged, new(brokenBreach(replicasAgree))},
 		{"a workload with a guarantee", "lease", violated, new(brokenBreach("leases"))},
 		{
 			"a workload without one", "queue", violated,
