@@ -109,7 +109,8 @@ bpf: ## compile the BPF programs into their committed objects (clang-14, llvm-14
 	@GO="$(GO)" .ci/bpf
 
 generate: ## regenerate every part of the manual that comes from the code
-	@BROWNOUT_GENERATE=1 $(GO) test -count=1 -p 1 -run TestGenerated ./internal/dev/doctest ./internal/report/export ./cmd/brownout ./cmd/brownout/internal/scaffold
+	@BROWNOUT_GENERATE=1 $(GO) test -count=1 -p 1 -run TestGenerated ./internal/dev/doctest ./internal/report/export ./cmd/brownout ./cmd/brownout/internal/scaffold \
+		./internal/target/redis ./internal/target/etcd ./internal/target/sqldb
 	@$(GO) test ./kvserver -run 'TestReadmeTablesMatchTheCode$$' -update
 
 screenshots: build ## record the tutorial's run again, for the manual's results and screenshot (root, chromium, a quiet host)
