@@ -176,7 +176,7 @@ func (c *cluster) addNodeStates(s *subject) {
 func (c *cluster) stateOf(node string, shard int, request run.Span) *run.NodeState {
 	state := &run.NodeState{}
 	peers := slices.DeleteFunc(experiment.ReplicaSetOf(c.rec, node), func(peer string) bool { return peer == node })
-	if peers != nil {
+	if len(peers) > 0 {
 		c.setRole(state, node, shard, request.End)
 	}
 
