@@ -178,19 +178,18 @@ func TestLockOfAnOpenTransactionIsBlamedOnASlowerLinkToItsClient(t *testing.T) {
 }
 
 func TestSaturatedLinkIsOneCauseForBothEndsAndNeedsMoreBandwidth(t *testing.T) {
-	for queueDelay, wantRemedy := range map[float64]string{0: "repair it", 5e6: remedySendLess} {
-		traffic := oneSecondOfTraffic(requestsByNode{
-			"web": {requestsFromClients(10, 50, "peer peer=db")},
-			"db":  {requestsFromCaller("web", 10, parsePart(30, "unsent/congestion"))},
-		})
-		traffic.nodes["web"].calls = map[run.Endpoint]run.CallTotals{
-			endpoint("db"): {Count: 10, NS: 500e6, MatchedAtCallee: 10, NetworkNS: 200e6},
-		}
-		traffic.links = statsByLink{{"db", "web"}: {queueDelay: queueDelay}}
-		r := analysisOf(nil, traffic)
-		if s := topSuspect(r); len(findingOfRequests(r).table.groups()) != 1 || *s.Share < 0.99 || !strings.HasSuffix(s.Remedy, wantRemedy) {
-			t.Errorf("got %+v, want one link that explains everything, with the remedy %q", s, wantRemedy)
-		}
+	traffic := oneSecondOfTraffic(requestsByNode{
+		"web": {requestsFromClients(10, 50, "peer peer=db")},
+		"db":  {requestsFromCaller("web", 10, parsePart(30, "unsent/congestion"))},
+	})
+	traffic.nodes["web"].calls = map[run.Endpoint]run.CallTotals{
+		endpoint("db"): {Count: 10, NS: 500e6, MatchedAtCallee: 10, NetworkNS: 200e6},
+	}
+
+	r := analysisOf(nil, traffic)
+	s := topSuspect(r)
+	if len(findingOfRequests(r).table.groups()) != 1 || *s.Share < 0.99 || !strings.HasPrefix(s.Remedy, remedySendLess) {
+		t.Errorf("got %+v, want one link that explains everything, with the remedy %q", s, remedySendLess)
 	}
 }
 

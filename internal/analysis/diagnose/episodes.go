@@ -86,6 +86,7 @@ func (o *Observations) analyzeEpisode(e *row, s run.Span, baselines []run.Span) 
 		if r.state == e.state && isLong && isReplica {
 			r.signals = f.now.evidenceMetrics(r.cause(), nil, f.before)
 			r.followers = f.now.slowFollowers(r, []*timeBreakdown{f.now}, f.before)
+			o.explainLinkDelays(f, r)
 			f.hidden = r
 			return f
 		}

@@ -63,7 +63,7 @@ func (o *Observations) describeCause(f *finding, rows []*row) run.Suspect {
 		s.Peer = f.farEndOf(rows)
 	}
 	// Requests queue behind any slow resource, so that is left to the table.
-	if r.state == run.OnLocks || r.state == run.Queued || r.lacksBandwidth {
+	if r.state == run.OnLocks || r.state == run.Queued || f.lacksBandwidth(r) {
 		s.Queueing = f.queueingOf(r)
 	}
 	f.addEvidence(&s, rows)
@@ -123,6 +123,9 @@ func (f *finding) addEvidence(s *run.Suspect, rows []*row) {
 		f.requests.describe(s, *r.traced)
 	}
 	addSignals(r.signals...)
+	if f.lacksBandwidth(r) {
+		s.Evidence = append(s.Evidence, f.linkDelays[r.delaySite].evidence)
+	}
 	s.Evidence = slices.Concat(s.Evidence, r.notes, f.stageEvidence(r))
 
 	// The usual work of a process is not why other programs take its CPU.

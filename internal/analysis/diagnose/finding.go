@@ -31,6 +31,7 @@ type finding struct {
 	triggers       []*causes.Trigger
 
 	functions           map[cause]run.Signal // the function to which the stack samples attribute each cause
+	linkDelays          map[delaySite]linkDelay
 	statements          statementLoads
 	programs            map[string]string // the name of each node's busiest process
 	outerThrottledShare float64           // fraction of the time in which a CPU quota throttled brownout itself
@@ -56,6 +57,7 @@ func (o *Observations) analyzePeriod(s, baseline run.Span) *finding {
 		f.before = typicalBreakdown(usual, f.now.leader, 0.5)
 		f.baseline = &finding{Span: baseline, now: whole, estimated: estimateRows(whole, fitSlices(usual, nil, nil), nil)}
 		f.baseline.offeredRate, f.baseline.servedRate = o.offeredAndServedRates(baseline)
+		o.explainLinkDelays(f.baseline, f.baseline.estimated...)
 	}
 
 	// Writes pass through more states than reads, so they are preferred unless reads lost clearly more time.
@@ -66,6 +68,7 @@ func (o *Observations) analyzePeriod(s, baseline run.Span) *finding {
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
 	f.fillTable()
 	o.locateRows(f)
+	o.explainLinkDelays(f, f.table.rows...)
 	return f
 }
 

@@ -268,7 +268,6 @@ func estimateRows(whole *timeBreakdown, parts []timeSlice, base *timeBreakdown) 
 		}
 		s.signals = whole.evidenceMetrics(s.cause(), s.seenIn, base)
 		s.followers = whole.slowFollowers(&s.row, s.seenIn, base)
-		s.noteLackOfBandwidth()
 		rows = append(rows, new(s.row))
 	}
 

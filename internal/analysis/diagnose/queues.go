@@ -10,7 +10,7 @@ import (
 
 // queueingOf returns the queue in which most of a row's time was spent, or the zero value if there is none.
 func (f *finding) queueingOf(r *row) run.Queueing {
-	if r.lacksBandwidth {
+	if f.lacksBandwidth(r) {
 		return run.Queueing{Queue: run.QueueBandwidth}
 	}
 	isKnown := r.traced != nil && !r.isExact && (r.traced.isMeasured() || r.state == run.Queued)
@@ -103,30 +103,4 @@ func (n *nodeTraffic) markLongPolls(isPoll func(run.RequestTotals) bool) (count 
 // isLinkDelay reports whether the meters' main evidence for r is a round-trip time, and not lost packets.
 func (r *row) isLinkDelay() bool {
 	return r.state == run.OnLink && len(r.signals) > 0 && r.signals[0].Unit == "ns"
-}
-
-// noteLackOfBandwidth marks a link whose round-trip time is mostly queueing. Distance delays all packets alike.
-func (s *rowSum) noteLackOfBandwidth() {
-	const minQueueShare = 0.5
-	if !s.isLinkDelay() {
-		return
-	}
-
-	meter := slices.IndexFunc(stateMeters, func(m stateMeter) bool { return m.name == s.signals[0].Name })
-	if meter < 0 {
-		return
-	}
-	var shares []float64
-	for i, slice := range s.seenIn {
-		// Probes from before a fixed delay began would make that delay look like queueing.
-		mayHoldOnset := i == 0 && withoutEdges(slice.Span) == slice.Span
-		if !mayHoldOnset {
-			shares = append(shares, slice.measurementAt(s.node, meter).utilization)
-		}
-	}
-
-	if share := median(shares); share >= minQueueShare {
-		s.lacksBandwidth = true
-		s.addEvidence("%s of a round trip was queueing, as on a link whose bandwidth is used up", formatPercent(share))
-	}
 }

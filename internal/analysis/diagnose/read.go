@@ -90,7 +90,8 @@ func (o *Observations) seriesOf(id run.Series) *series {
 
 	name := id.Source + "." + id.Name
 	perPeer := strings.HasPrefix(name, "tcp.to_") &&
-		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
+		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments") ||
+			strings.HasSuffix(name, "_sent_bytes"))
 	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(usedMetrics, name)) {
 		_, isDelay := probeDestination(name)
 		n[name] = &series{isCounter: m.Kind == run.Counter, isProbeDelay: isDelay, resolution: o.resolution}

@@ -15,6 +15,7 @@ const (
 	remedySplitLock = "find the row or lock that all these requests need, and split it or update it in batches; " +
 		"a faster fsync only shortens each turn"
 	remedySendLess    = "raise the link's bandwidth, or send less over it"
+	remedyCheckLink   = "compare the link's traffic with its capacity, to see whether it is full; if not, repair or bypass it"
 	remedyComputeLess = "find the requests or the setting that cause this work, and " +
 		"limit them or make them cheaper; or spread the requests over more processes"
 )
@@ -42,6 +43,8 @@ func (f *finding) chooseRemedy(s *run.Suspect, r *row) {
 		s.Remedy = remedySplitLock
 	case s.Queue == run.QueueBandwidth, isFilledByOthers:
 		s.Remedy = remedySendLess
+	case s.Remedy == "" && f.linkDelays[r.delaySite].cause == delayUnexplained:
+		s.Remedy = remedyCheckLink
 	case s.Remedy == "" && s.Culprit == run.CulpritCPU && isOwnWork:
 		s.Remedy = remedyComputeLess
 	}
@@ -60,9 +63,7 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 			inOwnCode + "let several writes share one fsync"
 	case socketRemedies[why] != "":
 		return socketRemedies[why]
-	// Packet loss also holds data back, but leaves the link's queue empty. Only a run has probes that measure that queue.
-	case c.isHeldByCongestion() && r.now.links[newLinkEnds(c.node, c.peer)].queueDelay >= significantWait:
-		return remedySendLess
+	// Packet loss also holds data back, and so does a delay that has just risen.
 	case c.isHeldByCongestion() && r.before == nil:
 		return remedySendLess + "; if it loses packets, repair it"
 	case c.state == run.OnDownstream && why == run.WhyConnect:
@@ -134,7 +135,7 @@ var leaderRemedies = map[string]string{
 // that only if the suspect is a leader with followers, and the store itself said so: in any other system, the role is a
 // guess from the traffic.
 func (o *Observations) withLeaderRemedy(s run.Suspect, a *timeBreakdown) run.Suspect {
-	// A link has a remedy of its own if the problem is not its length, but its bandwidth or a socket's setting.
+	// A link has a remedy of its own if the problem may be its bandwidth or a socket's setting, and not its length.
 	distanceIsIrrelevant := s.Culprit == run.CulpritNetwork && s.Remedy != ""
 	s = s.WithRemedy()
 

@@ -86,24 +86,21 @@ func TestLeaderIsMovedOnlyIfAFollowerHasAHealthyDisk(t *testing.T) {
 	}
 }
 
-func TestRemedyForCongestionDependsOnTheQueueOfTheLink(t *testing.T) {
+func TestCongestionAloneDoesNotShowThatALinkIsFull(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		congestedMS float64 // of 100 ms
-		queueDelay  float64
 		baseline    *nodeTraffic
 		want        string
 	}{
-		{"a full link", 15, 1e6, &nodeTraffic{}, remedySendLess},
-		{"a short queue", 15, 0.9e6, &nodeTraffic{}, ""},
-		{"little congestion", 14, 1e6, &nodeTraffic{}, ""},
-		{"no baseline", 15, 0, nil, remedySendLess + "; if it loses packets, repair it"},
-		{"little congestion and no baseline", 14, 0, nil, ""},
+		{"a baseline", 15, &nodeTraffic{}, ""},
+		{"no baseline", 15, nil, remedySendLess + "; if it loses packets, repair it"},
+		{"little congestion and no baseline", 14, nil, ""},
 	} {
 		c := delayOfParts(run.OnLink, parsePart(100-tt.congestedMS, "peer"), parsePart(tt.congestedMS, "unsent/congestion"))
 		c.peer = "db"
 		r := analysisOfOneNode(tt.baseline, &nodeTraffic{})
-		r.now.links = statsByLink{newLinkEnds("n1", "db"): {queueDelay: tt.queueDelay}}
+		r.now.links = statsByLink{newLinkEnds("n1", "db"): {queueDelay: 5e6}} // as with jitter
 		assertEqual(t, tt.name, r.remedyFor(c, ""), tt.want)
 	}
 }

@@ -146,6 +146,33 @@ func (s *series) valuesIn(from, to int64) []float64 {
 	return s.values[i:max(i, j)]
 }
 
+// ratesIn returns a counter's growth per ns between each two consecutive samples in the span. s may be nil.
+func (s *series) ratesIn(within run.Span) (rates []float64) {
+	if s == nil {
+		return nil
+	}
+	first := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= within.Start })
+	for i := first + 1; i < len(s.times) && s.times[i] <= within.End; i++ {
+		rates = append(rates, (s.values[i]-s.values[i-1])/float64(s.times[i]-s.times[i-1]))
+	}
+	return rates
+}
+
+// spanAbove returns the shortest span that holds all samples above limit within the given span.
+func (s *series) spanAbove(limit float64, within run.Span) (out run.Span) {
+	first := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= within.Start })
+	for i := first; i < len(s.times) && s.times[i] < within.End; i++ {
+		if s.values[i] <= limit {
+			continue
+		}
+		if out.Length() == 0 {
+			out.Start = s.times[i]
+		}
+		out.End = s.times[i] + 1
+	}
+	return out
+}
+
 // positiveSpans returns the spans within the given one in which a gauge was above 0. Each sample is taken to describe
 // the time since the previous sample.
 func (s *series) positiveSpans(within run.Span) (out []run.Span) {

@@ -25,17 +25,16 @@ type row struct {
 	tailNS  float64    // the part of ownNS that falls on a minority of much slower requests
 	active  run.Span   // when the row stood out; empty if that is unknown
 
-	standsOut      bool // the wait rose by more than it varies or, without a baseline, exceeds its limit
-	isCause        bool // the row alone would be a slowdown
-	isExact        bool // a busy host cannot produce the measurement
-	isIndirect     bool // the state is a guess, or is a wait that also grows when another state delays the node
-	isShared       bool // the wait is for a resource that other programs on the host took
-	isAtCallee     bool // the tracer measured the time at a node that only other nodes call
-	stallsQuorum   bool // every follower has this stall, so requests wait whenever the stalls overlap
-	onAllNodes     bool
-	lacksBandwidth bool
-	loadsHost      bool    // the state, such as memory reclaim, also takes the host's CPUs and disk
-	utilization    float64 // of the resource, 0..1
+	standsOut    bool // the wait rose by more than it varies or, without a baseline, exceeds its limit
+	isCause      bool // the row alone would be a slowdown
+	isExact      bool // a busy host cannot produce the measurement
+	isIndirect   bool // the state is a guess, or is a wait that also grows when another state delays the node
+	isShared     bool // the wait is for a resource that other programs on the host took
+	isAtCallee   bool // the tracer measured the time at a node that only other nodes call
+	stallsQuorum bool // every follower has this stall, so requests wait whenever the stalls overlap
+	onAllNodes   bool
+	loadsHost    bool    // the state, such as memory reclaim, also takes the host's CPUs and disk
+	utilization  float64 // of the resource, 0..1
 
 	followers []string // all followers with a similar wait at the same time, if there are several and node is one
 
