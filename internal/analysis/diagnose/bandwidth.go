@@ -129,15 +129,13 @@ func (p delayedPath) explain() linkDelay {
 	const busyHostTimingError = 300e3 // in ns
 	mayBeFixed := change <= min(busyHostTimingError, 0.05*median(p.delays))
 
-	link := fmt.Sprintf("the link from %s to %s", p.from, p.to)
 	for _, delivered := range p.counters {
 		rate, isFlat := p.ceiling(delivered)
 		switch {
 		case isFlat && mayBeFixed:
 			return linkDelay{cause: delayUnexplained}
 		case isFlat:
-			return linkDelay{delayBandwidth, fmt.Sprintf("%s delivered a flat %s while packets queued, so it was full",
-				link, formatValue(1e9*rate, "bytes_per_s"))}
+			return p.lackOfBandwidth("delivered a flat %s while packets queued", formatValue(1e9*rate, "bytes_per_s"))
 		}
 	}
 	if mayBeFixed {
@@ -146,11 +144,14 @@ func (p delayedPath) explain() linkDelay {
 
 	for _, delivered := range p.counters {
 		if busy, ok := p.busyShare(delivered); ok {
-			return linkDelay{delayBandwidth, fmt.Sprintf("%s was busy for %s of the time, and packets queued behind its traffic",
-				link, formatPercent(busy))}
+			return p.lackOfBandwidth("held %s of the probe packets behind its own traffic", formatPercent(busy))
 		}
 	}
 	return linkDelay{cause: delayUnexplained}
+}
+
+func (p delayedPath) lackOfBandwidth(format string, a ...any) linkDelay {
+	return linkDelay{delayBandwidth, fmt.Sprintf("the link from %s to %s ", p.from, p.to) + fmt.Sprintf(format, a...)}
 }
 
 // typicalChange returns the median difference between the delays of two consecutive probes, in ns. Steps in a fixed
@@ -172,7 +173,9 @@ func (p delayedPath) ceiling(delivered *series) (rate float64, ok bool) {
 	const (
 		minIntervals = 4
 		minFlatShare = 0.6
-		timingError  = 0.005 // all of these are shares of the rate
+
+		// The following are shares of the rate. Over a link with jitter, a closed loop varies by as little as 0.4 %.
+		timingError  = 0.001
 		maxDeviation = 0.03
 		sameRate     = 0.1
 	)
@@ -185,7 +188,8 @@ func (p delayedPath) ceiling(delivered *series) (rate float64, ok bool) {
 	}
 
 	usual := delivered.ratesIn(p.baseline)
-	isEvenLoad := math.Abs(median(usual)-rate) < sameRate*rate && shareNear(usual, median(usual), maxDeviation) >= minFlatShare
+	wasFlat := shareNear(usual, median(usual), maxDeviation) >= minFlatShare
+	isEvenLoad := wasFlat && math.Abs(median(usual)-rate) < sameRate*rate
 
 	bytesPerInterval := rate * float64(p.Length()) / float64(len(rates))
 	deviation := min(timingError+fullFrameBytes/bytesPerInterval, maxDeviation)

@@ -144,3 +144,20 @@ func TestFullLinkIsRecognizedFromEitherCounterOfItsBytes(t *testing.T) {
 		assertEqual(t, name, adviceFor(o).Queue == run.QueueBandwidth, tt.want)
 	}
 }
+
+func TestCeilingIsFlatToAboutOnePacket(t *testing.T) {
+	for name, tt := range map[string]struct {
+		bytesBySecond []float64
+		want          bool
+	}{
+		"within a packet":              {[]float64{1e6, 1.002e6, 0.998e6, 1e6, 1.002e6, 0.998e6}, true},
+		"a closed loop over jitter":    {[]float64{1e6, 1.004e6, 0.996e6, 1e6, 1.004e6, 0.996e6}, false},
+		"two late samples":             {[]float64{1e6, 1.1e6, 0.9e6, 1e6, 1e6, 1e6}, true},
+		"too few intervals":            {[]float64{1e6, 1e6, 1e6}, false},
+		"few packets in each interval": {[]float64{20e3, 21e3, 19e3, 20e3, 21e3, 19e3}, false},
+	} {
+		p := delayedPath{Span: run.Span{End: int64(len(tt.bytesBySecond)) * 1e9}, delays: []float64{200e6}}
+		_, isFlat := p.ceiling(counterBySecond(tt.bytesBySecond...))
+		assertEqual(t, name, isFlat, tt.want)
+	}
+}

@@ -20,6 +20,8 @@ func TestRecordedRunsGetTheRightAnswerAndAgreeWithTheirTables(t *testing.T) {
 		"full-pool":           {"overload@n2", "connection slot", "", "enlarge the pool"},
 		"dropped-index":       {"cpu@n1", "select id from orders", "", "EXPLAIN"},
 		"alter-table":         {"locks@n1", "select id from orders", "alter table orders", "pg_blocking_pids"},
+		"full-link":           {"network@n3", "waiting for bandwidth", "delivered a flat", remedySendLess},
+		"wavering-delay":      {"network@n1", "round-trip time", "", "compare the link's traffic"},
 		"large-ranges":        {"cpu@n1", "rangeKeys", "requests from n2", "ranges"},
 	} {
 		t.Run(name, func(t *testing.T) {
