@@ -73,9 +73,10 @@ const (
 	ZeroedFilesKey   = "zeroed_n"
 )
 
-// Keys in [Fault.Measured] of a power loss, for the store's files that lost bytes, and for the age of the oldest change
-// that was lost. Older runs lack the age.
+// Keys in [Fault.Measured] of a power loss, for the store's files that lost bytes, for the names that only the strict
+// model reverted, and for the age of the oldest change that was lost. Older runs lack the age.
 const (
+	StrictOnlyKey    = "strict_only"
 	UnsyncedFilesKey = "unsynced_files"
 	LostDataAgeKey   = "lost_age_ns"
 )

@@ -44,7 +44,8 @@ type StoryStep struct {
 // CompareTime orders steps by their time.
 func (s StoryStep) CompareTime(other StoryStep) int { return cmp.Compare(s.At, other.At) }
 
-// A StoryRequest is a request of the history. Its first fields are those of history.jsonl.
+// A StoryRequest is a request of the history. Its first fields are those of history.jsonl, except that "…" replaces
+// the elements of a long value that the story is not about.
 type StoryRequest struct {
 	Op      int64   `json:"op"`
 	Kind    string  `json:"kind"`
@@ -60,7 +61,7 @@ type StoryRequest struct {
 	FirstError string `json:"first_error,omitempty"` // the reply after which the client sent it again
 
 	Finding ReadFinding `json:"finding,omitempty"`
-	// Missing has the acknowledged appends that Result lacks, and Repeated those that it has more than once.
+	// Missing has the acknowledged writes that a value with appends lacks, and Repeated those that it has more than once.
 	Missing  []string `json:"missing,omitempty"`
 	Repeated []string `json:"repeated,omitempty"`
 }
@@ -102,7 +103,7 @@ type Role string
 const (
 	RoleLeader       Role = "leader"
 	RoleNextLeader   Role = "next_leader"   // the probe saw it lead just after the reply
-	RoleLastLeader   Role = "last_leader"   // no node has been seen to lead since it did
+	RoleLastLeader   Role = "last_leader"   // it led when it was last probed, but may have stepped down
 	RoleFormerLeader Role = "former_leader" // the predecessor of the leader, which may not know of that yet
 	RoleFollower     Role = "follower"
 )

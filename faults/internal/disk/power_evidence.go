@@ -147,7 +147,7 @@ func (s powerSamples) reportLoss(values map[string]any, d fault.Dose) (summary s
 	}
 
 	if len(all.StrictOnly) > 0 {
-		values["strict_only"] = joinFirstFew(all.StrictOnly)
+		values[run.StrictOnlyKey] = joinFirstFew(all.StrictOnly)
 	}
 	if all.MaxAge > 0 {
 		values[run.LostDataAgeKey] = int64(all.MaxAge)

@@ -85,7 +85,7 @@ func describePowerLossModel(faults []run.Fault) string {
 			files = "; unsynced data was lost in " + list
 		}
 		if strictOnly > 0 && names == "" {
-			names = fmt.Sprint(f.Measured["strict_only"])
+			names = fmt.Sprint(f.Measured[run.StrictOnlyKey])
 		}
 	}
 	const gap = "a POSIX compliance gap, not data loss on common file systems"

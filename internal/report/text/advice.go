@@ -121,7 +121,7 @@ func NextStepAdvice(r run.Result) string {
 			return fmt.Sprintf("read %s from the last fault onwards. If this store needs longer to recover, "+
 				"lengthen timeline.recovery", failedNodeLog(r))
 		}
-		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile
+		return cmp.Or(AdviseOnStory(r.Story), "node logs are in "+run.NodesDir+"/, metrics in "+run.TelemetryFile)
 	case run.Inconclusive:
 		if len(r.Consistency.Disagreements) > 0 {
 			return "report this defect of brownout with the key's history, " + run.DisagreementFile(1) + " in " +

@@ -3,9 +3,9 @@ package text
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
-	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -54,14 +54,13 @@ func formatStoryTime(ns int64) string { return fmt.Sprintf("%.3fs", float64(ns)/
 
 // nameRequest returns a request and its outcome in a few words, as in `put "v7" → ok`.
 func nameRequest(r *run.StoryRequest) string {
-	quote := func(value *string) string { return formatValue(historyformat.Terminology{}, value, true) }
 	kind := history.Kind(r.Kind)
 
 	request := r.Kind
 	if kind == history.CAS {
-		request += " " + quote(r.Expect) + " to " + quote(r.Value)
+		request += " " + quoteValue(r.Expect) + " to " + quoteValue(r.Value)
 	} else if r.Value != nil {
-		request += " " + quote(r.Value)
+		request += " " + quoteValue(r.Value)
 	}
 
 	switch {
@@ -69,16 +68,22 @@ func nameRequest(r *run.StoryRequest) string {
 		return request + " → not applied"
 	case r.Outcome != string(history.OK):
 		return request + " → outcome unknown"
-	case kind == history.Get && r.Result == nil:
-		return request + " → no value"
 	case kind == history.Get:
-		return request + " → " + quote(r.Result)
+		return request + " → " + quoteValue(r.Result)
 	case kind == history.CAS && !r.Swapped:
-		return request + " → refused, found " + quote(r.Result)
-	case kind == history.CAS && quote(r.Result) != quote(r.Expect):
-		return request + " → ok, found " + quote(r.Result)
+		return request + " → refused, found " + quoteValue(r.Result)
+	case kind == history.CAS && quoteValue(r.Result) != quoteValue(r.Expect):
+		return request + " → ok, found " + quoteValue(r.Result)
 	}
 	return request + " → ok"
+}
+
+func quoteValue(value *string) string {
+	const maxLength = 60
+	if value == nil {
+		return "no value"
+	}
+	return strconv.Quote(shorten(*value, maxLength))
 }
 
 var readFindings = map[run.ReadFinding]string{
@@ -181,6 +186,8 @@ func nameStoryFault(f *run.StoryFault) string {
 }
 
 func describeStoryFault(f *run.StoryFault) string {
+	const maxFilesLength = 40
+
 	text := joinNonEmpty(" ", f.ID, nameStoryFault(f), "until "+formatStoryTime(f.End))
 	if !f.IsOutage { // The place and the length say all about an outage.
 		text += withLabel(": ", FormatRequested(f.Kind, NonDefaultParams(f.Kind, f.Requested)))
@@ -191,7 +198,7 @@ func describeStoryFault(f *run.StoryFault) string {
 		if f.LostAge > 0 {
 			text += " up to " + FormatDuration(f.LostAge) + " old"
 		}
-		text += withLabel(" in ", f.LostFiles)
+		text += withLabel(" in ", shorten(f.LostFiles, maxFilesLength))
 	}
 	if f.IsUnverified {
 		text += " (not verified)"

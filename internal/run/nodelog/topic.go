@@ -19,6 +19,7 @@ const (
 	TopicFailure          // a crash, or damaged data
 	TopicTruncation       // entries conflict with the leader's, or are removed from the end of the log
 	TopicRestore          // the node replaces its state with a snapshot
+	TopicSnapshot         // the node takes a snapshot
 	TopicVote             // the node grants a vote
 	TopicElected
 	TopicStepDown
@@ -48,6 +49,11 @@ var topicRules = []topicRule{
 		match: lazyRegexp(`\b(install|restor|appl|receiv|load|recover)\w* ([\w']+ ){0,3}snapshot` +
 			`|snapshot (\w+ )?(install|restor|applied$|receiv|load)`),
 		except: lazyRegexp(`\bsen[dt]|snapshot (on|to)\b|progress|no snapshot|failed to install`),
+	},
+	{
+		topic: TopicSnapshot,
+		words: []string{"snapshot"},
+		match: lazyRegexp(`\b(tak|creat|sav|start|trigger)\w* (\w+ ){0,2}snapshot|snapshot (complete|saved|taken)`),
 	},
 	{
 		topic:  TopicVote,

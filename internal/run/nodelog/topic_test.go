@@ -19,6 +19,7 @@ func TestTopicFollowsTheTermsOfRaft(t *testing.T) {
 			"truncating the log after 41", "conflict at index 7", "previous term mismatch", "removed 12 uncommitted entries",
 		},
 		TopicRestore:  {"installed the leader's snapshot", "installed remote snapshot", "snapshot restored at 9"},
+		TopicSnapshot: {"taking a snapshot at applied index 9", "snapshot saved"},
 		TopicVote:     {"granted its vote to n2", "voted for n3 in term 4"},
 		TopicElected:  {"n2 became leader", "won the election with 2 votes"},
 		TopicStepDown: {"stepping down", "lost leadership"},
@@ -26,7 +27,7 @@ func TestTopicFollowsTheTermsOfRaft(t *testing.T) {
 		TopicMembers:  {"new configuration: n1 n2"},
 		NoTopic: {
 			"truncating the prefix of the log", "no entries to truncate", "409 conflict for user 7",
-			"taking a snapshot at applied index 9", "sending snapshot, restored by n2", "granted a pre-vote to n2",
+			"sending snapshot, restored by n2", "granted a pre-vote to n2",
 			"vote not granted", "n2 is the leader", "\tmain.truncateLog()", "no panic handler is set [INFO]",
 		},
 	} {

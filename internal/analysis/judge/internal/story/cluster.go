@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -95,8 +96,9 @@ func (c *cluster) newFault(p periods.Period) fault {
 		f.result = c.res.Faults[i]
 		f.IsUnverified = f.result.Bit != run.EffectVerified
 		f.cutsLinks = f.result.Bit != run.EffectAbsent && slices.ContainsFunc(c.rec.Plan.Faults, isPlannedCut)
-		f.LostFiles, _ = f.result.Measured[run.UnsyncedFilesKey].(string)
-		f.LostAge = int64(plan.Params(f.result.Measured).Float(run.LostDataAgeKey))
+		measured := plan.Params(f.result.Measured)
+		f.LostFiles = cmp.Or(measured.String(run.UnsyncedFilesKey), measured.String(run.StrictOnlyKey))
+		f.LostAge = int64(measured.Float(run.LostDataAgeKey))
 	}
 	return f
 }
@@ -236,6 +238,8 @@ func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64
 	}
 
 	switch {
+	case own >= 0 && reigns[own].Contains(at) && c.mayHaveSteppedDown(reigns[own], at):
+		setLeader(run.RoleLastLeader, reigns[own])
 	case own >= 0 && reigns[own].Contains(at):
 		setLeader(run.RoleLeader, reigns[own])
 	case next >= 0 && reigns[next].isElected && reigns[next].Start-at < probeLag:
@@ -250,6 +254,12 @@ func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64
 			state.Role = run.RoleFormerLeader
 		}
 	}
+}
+
+// mayHaveSteppedDown reports whether the next probe after a time found that a running node no longer led.
+func (c *cluster) mayHaveSteppedDown(r reign, at int64) bool {
+	endsIt := func(down periods.Period) bool { return down.Began.Node == r.node && down.Start == r.End }
+	return r.End < min(at+probeLag, c.end) && !slices.ContainsFunc(c.downs, endsIt)
 }
 
 // mayNotKnowSuccessor reports whether a leader was replaced just before a time, or during an outage that lasted until

@@ -159,7 +159,8 @@ func (c *cluster) restartSteps(s *subject) (steps []run.StoryStep) {
 // describeStableLeader says so if one process led from a write to the read that missed it. That rules out much, and a
 // list of events cannot show it.
 func (c *cluster) describeStableLeader(s *subject) (notes []string) {
-	leadsThroughout := func(r reign) bool { return r.Start <= s.missed.Start && s.missed.End+probeLag <= r.End }
+	until := min(s.missed.End+probeLag, c.end)
+	leadsThroughout := func(r reign) bool { return r.Start <= s.missed.Start && until <= r.End }
 	i := slices.IndexFunc(c.reigns[s.shard], leadsThroughout)
 	if s.missed.Length() <= 0 || i < 0 {
 		return nil
@@ -194,17 +195,28 @@ func (c *cluster) positionSteps(s *subject) (steps []run.StoryStep) {
 			continue
 		}
 
-		// Without a leader, the most advanced replica that responds has no lag, however much it lacks.
-		leads := func(r reign) bool { return r.node != witness.Node && r.Contains(samples[i].at) }
-		isMeaningful := samples[i].Lag > 0 || slices.ContainsFunc(c.reigns[s.shard], leads)
-
 		isKnown := func(step run.StoryStep) bool { return step.Node == witness.Node && step.At == samples[i].at }
-		if isMeaningful && !slices.ContainsFunc(steps, isKnown) {
+		if c.showsLog(witness.Node, samples[i]) && !slices.ContainsFunc(steps, isKnown) {
 			position := &samples[i].StoryPosition
 			steps = append(steps, run.StoryStep{At: samples[i].at, Node: witness.Node, Position: position, Rank: rankRelated})
 		}
 	}
 	return steps
+}
+
+// showsLog reports whether a sample says how much of the log a node has. After a restart, a node applies its log only
+// once a leader tells it to. Without a leader, the most advanced replica that responds has no lag, whatever it lacks.
+func (c *cluster) showsLog(node string, sample positionSample) bool {
+	running := run.Span{Start: c.lastRestart(node, sample.at), End: sample.at}
+	hasFollowed := func(r reign) bool { return r.Overlap(running) > probeLag }
+	otherLeads := func(r reign) bool { return r.node != node && r.Contains(sample.at) }
+
+	reigns := c.reigns[0]
+	return slices.ContainsFunc(reigns, hasFollowed) && (sample.Lag > 0 || slices.ContainsFunc(reigns, otherLeads))
+}
+
+func (c *cluster) hasOutage(span run.Span) bool {
+	return slices.ContainsFunc(c.faults, func(f fault) bool { return f.IsOutage && f.Touches(span) })
 }
 
 func (c *cluster) hadOutage(node string, span run.Span) bool {

@@ -81,6 +81,10 @@ func (x logExcerpt) add(node string, line logLine) {
 func (x logExcerpt) steps(c *cluster, s *subject) (steps []run.StoryStep) {
 	for _, node := range c.rec.Nodes.Names() {
 		for _, line := range x.lines[node] {
+			if line.topic == nodelog.TopicSnapshot && c.hasOutage(s.span) { // A node takes snapshots all the time.
+				continue
+			}
+
 			log := &run.StoryLog{
 				LogPlace:    run.LogPlace{File: line.File, Line: line.LineNumber},
 				Text:        line.message,
@@ -103,7 +107,6 @@ func (c *cluster) rankLog(s *subject, node string, line logLine) int {
 	changesData := line.topic == nodelog.TopicTruncation || line.topic == nodelog.TopicRestore
 	restarted := c.lastRestart(node, line.Time.End+probeLag)
 	isRoutineRestore := line.topic == nodelog.TopicRestore && restarted > 0 && line.Time.Start < restarted+probeLag
-	reportsTerms := slices.ContainsFunc(c.reigns[s.shard], func(r reign) bool { return r.term > 0 })
 
 	switch {
 	case line.topic == nodelog.TopicFailure && len(c.res.FailedNodes) == 0: // Otherwise the evidence quotes it.
@@ -116,7 +119,24 @@ func (c *cluster) rankLog(s *subject, node string, line logLine) int {
 		return rankRelated
 	case line.topic == nodelog.TopicVote, line.topic == nodelog.TopicStepDown:
 		return rankBetween
-	case line.topic == nodelog.TopicElected && !reportsTerms, line.topic == nodelog.TopicLogEnd && isLaterWitness:
+	case line.topic == nodelog.TopicElected:
+		return c.rankElectionLine(s, node, line)
+	case isLaterWitness:
+		return rankMinor
+	}
+	return rankRoutine
+}
+
+// rankElectionLine ranks the line with which a node becomes the leader by what it adds to the leader probe's result.
+func (c *cluster) rankElectionLine(s *subject, node string, line logLine) int {
+	seen := slices.IndexFunc(c.reigns[s.shard], func(r reign) bool {
+		return r.node == node && s.span.Contains(r.Start) && line.Time.Widen(burstLength).Contains(r.Start)
+	})
+
+	switch {
+	case seen < 0:
+		return rankRelated
+	case c.reigns[s.shard][seen].term == 0:
 		return rankMinor
 	}
 	return rankRoutine

@@ -146,6 +146,11 @@ func subjectOfRequests(ops []history.Op, missed run.Overtaken, ofKey []history.O
 		s.addOtherReads(&ops[read], &ops[write], ofKey)
 	}
 	s.addDissentingRead(ofKey)
+
+	for _, step := range s.steps {
+		step.Request.Result = abbreviate(step.Request.Result, ops)
+		step.Request.Expect = abbreviate(step.Request.Expect, ops)
+	}
 	return s
 }
 
@@ -218,60 +223,4 @@ func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 		s.notes = append(s.notes, "No later read shows whether the write came back: the key was written again at "+
 			quantity.TimeOffset(nextWrite.Return)+".")
 	}
-}
-
-// appendPrefix begins each element that the load appends to a value.
-const appendPrefix = "+"
-
-// elementsOf splits a value into what was put, if anything, and the elements that were appended to it.
-func elementsOf(value string) []string {
-	elements := strings.Split(value, appendPrefix)
-	for i := 1; i < len(elements); i++ {
-		elements[i] = appendPrefix + elements[i]
-	}
-	return slices.DeleteFunc(elements, func(element string) bool { return element == "" })
-}
-
-func hasValueOf(read, write *history.Op) bool {
-	return read.Result != nil && write.Value != nil && slices.Contains(elementsOf(*read.Result), *write.Value)
-}
-
-// missingAppends returns the appends that were acknowledged before a read, and that its result must have but lacks.
-// These are the appends among the contradicting operations, and those that were sent after the result's first element
-// had been acknowledged.
-func missingAppends(read *history.Op, contradicting, ofKey []history.Op) (missing []string) {
-	elements := elementsOf(*read.Result)
-	wroteFirstElement := func(o history.Op) bool {
-		return len(elements) > 0 && o.Outcome == history.OK && o.Value != nil && *o.Value == elements[0]
-	}
-	first := slices.IndexFunc(ofKey, wroteFirstElement)
-
-	isInResult := map[string]bool{}
-	for _, element := range elements {
-		isInResult[element] = true
-	}
-
-	for _, o := range ofKey {
-		isLeftOut := o.Kind == history.Append && o.Outcome == history.OK && o.Return < read.Call && !isInResult[*o.Value]
-		if !isLeftOut {
-			continue
-		}
-
-		isContradicting := slices.ContainsFunc(contradicting, func(c history.Op) bool { return c.ID == o.ID })
-		if (first >= 0 && o.Call > ofKey[first].Return) || (first < 0 && isContradicting) {
-			missing = append(missing, *o.Value)
-		}
-	}
-	return missing
-}
-
-func repeatedAppends(value string) (repeated []string) {
-	counts := map[string]int{}
-	for _, element := range elementsOf(value) {
-		counts[element]++
-		if counts[element] == 2 {
-			repeated = append(repeated, element)
-		}
-	}
-	return repeated
 }

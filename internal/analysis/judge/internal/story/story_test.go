@@ -136,6 +136,37 @@ var storyCases = []struct {
 		✗ 1.310s n1 get → "v0+a12", which lacks +a1 +a3 (leader in term 1)`,
 	},
 	{
+		"appends of a long value are reordered while the leader takes a snapshot",
+		func(r *testRun) {
+			for i := range int64(8) {
+				r.appendTo(1000+100*i, "n1", fmt.Sprint("+a", i))
+			}
+			r.log(1350, "n1", "taking a snapshot")
+			r.log(1350, "n2", "taking a snapshot")
+			r.get(2000, "n1", "+a0+a1+a2+a4+a3+a5+a6+a7")
+		},
+		`✗ 1.300s n1 append "+a3" → ok after 10ms (leader in term 1)
+		1.350s n1 taking a snapshot
+		✗ 1.400s n1 append "+a4" → ok after 10ms (leader in term 1)
+		✗ 2.000s n1 get → "+a0…+a4+a3…+a7" (leader in term 1)`,
+	},
+	{
+		"the probe misses an election, and a restarted node has not applied its log yet",
+		func(r *testRun) {
+			r.put(1000, "n1", "v1")
+			r.leader(1100, "", 0)
+			r.fault(1200, 1500, "process.kill", "n2")
+			r.down(1200, 1500, "n2")
+			r.position(1600, "n2", 0, 70)
+			r.log(1900, "n2", "became the leader")
+			r.get(2000, "n2", "")
+		},
+		`✗ 1.000s n1 put "v1" → ok after 10ms (last known leader in term 1)
+		1.200s f1 process.kill on n2 until 1.500s
+		1.900s n2 became the leader
+		✗ 2.000s n2 get → no value, out of date (restarted 500ms before)`,
+	},
+	{
 		"an append is applied twice",
 		func(r *testRun) {
 			r.appendTo(1000, "n1", "+a1")

@@ -224,7 +224,7 @@ func failureSteps(rec *record.Record, res *run.Result) (steps []run.StoryStep) {
 
 	for _, n := range res.FailedNodes {
 		text := n.State
-		if n.FirstError != "" {
+		if n.Exited > 0 && n.FirstError != "" { // The error of a node that still runs is only a guess.
 			text += ": " + n.FirstError
 		}
 		steps = append(steps, textEvidence(cmp.Or(n.Exited, givenUp.T), n.Node, text))
