@@ -229,7 +229,7 @@ func storyTitle(s *run.Story) string { return s.Title + withLabel(" on ", s.Key)
 // storyNotes returns the notes of a story. dropped is the number of its faults and elections that a view leaves out.
 func storyNotes(s *run.Story, dropped int) []string {
 	if omitted := s.Omitted + dropped; omitted > 0 {
-		return append(slices.Clip(s.Notes), "The report draws "+quantity.Plural(omitted, "more event")+".")
+		return append(slices.Clip(s.Notes), "Not listed: "+quantity.Plural(omitted, "other event")+".")
 	}
 	return s.Notes
 }

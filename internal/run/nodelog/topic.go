@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"brownout/internal/escape/secret"
 )
 
 // A Topic is a step of a consensus protocol that a log line reports.
@@ -122,7 +124,7 @@ var preamblePattern = lazyRegexp(`^(?:.{0,40}?\d\d:\d\d:\d\d(?:[.,]\d+)?(?: ?(?:
 
 // messageOf returns a line without its timestamp and level. Of a JSON line, it keeps the message and the other fields.
 func messageOf(line string) string {
-	line = plainLine(line)
+	line = secret.Mask(plainLine(line)) // A truncated secret could no longer be masked.
 	if message, isJSON := flattenJSON(line); isJSON {
 		return truncateLine(message)
 	}

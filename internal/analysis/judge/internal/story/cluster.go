@@ -296,6 +296,10 @@ func (c *cluster) lanes(s *subject) (lanes []run.StoryLane) {
 				add(run.StoryPeriod{Span: f.Span, Type: run.FaultPeriod, Fault: f.StoryFault})
 			}
 		}
+
+		if len(lane.Periods) > maxPeriodsPerLane {
+			lane.Periods = s.nearestPeriods(lane.Periods)
+		}
 		lanes = append(lanes, lane)
 	}
 	return lanes

@@ -20,6 +20,8 @@ const (
 	maxSteps    = 12
 	maxLogSteps = 4 // among maxSteps
 	maxMoreLogs = 8
+
+	maxPeriodsPerLane = 50
 )
 
 // Values of [run.StoryStep.Rank].
@@ -155,4 +157,13 @@ func (s *subject) distanceToEvidence(at int64) int64 {
 		nearest = min(nearest, max(step.At-at, at-step.At))
 	}
 	return nearest
+}
+
+// nearestPeriods returns the maxPeriodsPerLane periods that begin or end nearest to the evidence, in their order.
+func (s *subject) nearestPeriods(periods []run.StoryPeriod) []run.StoryPeriod {
+	distance := func(p run.StoryPeriod) int64 { return min(s.distanceToEvidence(p.Start), s.distanceToEvidence(p.End)) }
+	byDistance := func(a, b run.StoryPeriod) int { return cmp.Compare(distance(a), distance(b)) }
+
+	limit := distance(slices.SortedFunc(slices.Values(periods), byDistance)[maxPeriodsPerLane-1])
+	return slices.DeleteFunc(periods, func(p run.StoryPeriod) bool { return distance(p) > limit })
 }

@@ -285,8 +285,8 @@ func TestOnlyAViolationOrAnOutageHasAStory(t *testing.T) {
 	}
 }
 
-func TestLongStoryKeepsTheStepsNearestToTheEvidenceAndDrawsAll(t *testing.T) {
-	const outages = 30
+func TestLongStoryKeepsTheStepsNearestToTheEvidence(t *testing.T) {
+	const outages = 60
 	r := newTestRun()
 	r.isolate(900, 1100, "n2")
 	r.put(1000, "n1", "v1")
@@ -294,7 +294,7 @@ func TestLongStoryKeepsTheStepsNearestToTheEvidenceAndDrawsAll(t *testing.T) {
 		r.fault(2000+1200*i, 2100+1200*i, "process.pause", "n3")
 		r.log(2000+1200*i, "n2", fmt.Sprint("truncating the log from ", i))
 	}
-	r.get(50_000, "n2", "")
+	r.get(80_000, "n2", "")
 
 	story := r.tell(t)
 	logs := slices.DeleteFunc(slices.Clone(story.Steps), func(step run.StoryStep) bool { return step.Log == nil })
@@ -304,11 +304,11 @@ func TestLongStoryKeepsTheStepsNearestToTheEvidenceAndDrawsAll(t *testing.T) {
 	if listed := len(story.Steps) - len(logs) - 2; listed+story.Omitted != outages+1 {
 		t.Errorf("%d faults are listed and %d counted as omitted, of %d", listed, story.Omitted, outages+1)
 	}
-	if words := inWords(story); !strings.Contains(words, "f1 net.partition") || strings.Contains(words, "f15") {
+	if words := inWords(story); !strings.Contains(words, "f1 net.partition") || strings.Contains(words, "f30") {
 		t.Errorf("want the outage of the node that replied, and none from the middle:\n%s", words)
 	}
-	if drawn := len(story.Lanes[2].Periods); drawn != outages {
-		t.Errorf("the lane of n3 has %d periods, want %d", drawn, outages)
+	if drawn := len(story.Lanes[2].Periods); drawn != maxPeriodsPerLane {
+		t.Errorf("the lane of n3 has %d periods, want %d", drawn, maxPeriodsPerLane)
 	}
 	if want := (run.LogPlace{File: "nodes/n2/stderr.log", Line: 1}); story.FirstLog == nil || *story.FirstLog != want {
 		t.Errorf("the reader is sent to %v, want %v", story.FirstLog, want)
