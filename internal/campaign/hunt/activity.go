@@ -3,13 +3,13 @@ package hunt
 import (
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
 	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
 )
 
 // Activity counts what the stores of a hunt were seen to go through. A pass says nothing about the code for the rest.
@@ -32,14 +32,6 @@ func (a Activity) plus(other Activity) Activity {
 		WithAllLeaders: a.WithAllLeaders + other.WithAllLeaders,
 	}
 }
-
-// No interface reports a snapshot of any program, but most programs log one.
-var (
-	snapshotLine = regexp.MustCompile(
-		`(?i)\b(tak(ing|en)|took|creat(ing|ed)|sav(ing|ed)|install(ing|ed)|restor(ing|ed))\b[\w ]{0,16} snapshot\b` +
-			`|\bsnapshot (complete|taken|created|saved|installed)|\bsnapshotting\b`)
-	negation = regexp.MustCompile(`(?i)\b(no|not|nothing|skip\w*|fail\w*|error|disabled)\b`)
-)
 
 // readActivity returns the activity of one run.
 func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity, error) {
@@ -74,21 +66,21 @@ func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity
 	return activity, err
 }
 
-func hasLoggedSnapshot(runDir fs.FS) (bool, error) {
+// hasLoggedSnapshot searches the logs, because no interface reports a snapshot of any program.
+func hasLoggedSnapshot(runDir fs.FS) (found bool, err error) {
 	files, _ := fs.Glob(runDir, run.NodesDir+"/*/std*.log") // The pattern is valid.
 	for _, file := range files {
-		log, err := fs.ReadFile(runDir, file)
-		if err != nil {
-			return false, err
-		}
-
-		for line := range strings.Lines(string(log)) {
-			if strings.Contains(line, "napshot") && snapshotLine.MatchString(line) && !negation.MatchString(line) {
-				return true, nil
+		err = nodelog.Scan(runDir, file, func(line nodelog.Entry) {
+			if !found && strings.Contains(line.Text, "napshot") {
+				topic, _ := line.Topic()
+				found = topic == nodelog.TopicSnapshot || topic == nodelog.TopicRestore
 			}
+		})
+		if found || err != nil {
+			break
 		}
 	}
-	return false, nil
+	return found, err
 }
 
 // activityRows say what a store with a leader went through, what it did not, and how to reach that.

@@ -50,12 +50,14 @@ var topicRules = []topicRule{
 		words: []string{"snapshot"},
 		match: lazyRegexp(`\b(install|restor|appl|receiv|load|recover)\w* ([\w']+ ){0,3}snapshot` +
 			`|snapshot (\w+ )?(install|restor|applied$|receiv|load)`),
-		except: lazyRegexp(`\bsen[dt]|snapshot (on|to)\b|progress|no snapshot|failed to install`),
+		except: lazyRegexp(`\bsen[dt]|snapshot (on|to)\b|progress|\b(no|not|nothing|skip\w*)\b|failed to install`),
 	},
 	{
 		topic: TopicSnapshot,
 		words: []string{"snapshot"},
-		match: lazyRegexp(`\b(tak|creat|sav|start|trigger)\w* (\w+ ){0,2}snapshot|snapshot (complete|saved|taken)`),
+		match: lazyRegexp(`\b(tak(ing|en)|took|creat(ing|ed)|sav(ing|ed)|starting|triggering) (\w+ ){0,2}snapshot($|[^-\w])` +
+			`|\bsnapshot (complete|taken|created|saved)|\bsnapshotting\b`),
+		except: lazyRegexp(`\b(no|not|nothing|skip\w*|fail\w*|error|disabled)\b`),
 	},
 	{
 		topic:  TopicVote,
