@@ -244,7 +244,7 @@ var storyCases = []struct {
 		"a workload's check has its own words",
 		func(r *testRun) {
 			r.get(1000, "n2", "")
-			steps := []run.ConflictStep{{At: 1000 * ms, Op: 1, Text: "received revision 7 twice"}}
+			steps := []run.ConflictStep{{At: 1000 * ms, Op: 1, Text: "n2: received revision 7 twice"}}
 			r.result.WhyParts.Check = "watch"
 			r.result.Checks = []run.Check{{Name: "watch", Violations: []run.Conflict{{At: 1000 * ms, Steps: steps}}}}
 		},

@@ -127,7 +127,8 @@ func contradictingOps(c *run.Conflict) (ops []history.Op) {
 func subjectOfSteps(c *run.Conflict, opsByID map[int64]history.Op) *subject {
 	s := &subject{begin: c.At, hasRequests: true}
 	for _, step := range c.Steps {
-		evidence := textEvidence(step.At, opsByID[step.Op].Node, step.Text)
+		node := opsByID[step.Op].Node
+		evidence := textEvidence(step.At, node, strings.TrimPrefix(step.Text, node+": "))
 		evidence.State = &run.NodeState{}
 		s.steps = append(s.steps, evidence)
 		s.begin = min(s.begin, step.At)
