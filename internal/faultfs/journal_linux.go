@@ -85,7 +85,8 @@ type Loss struct {
 	Default int `json:"default,omitempty"`
 	// Unsynced lists the paths of the store's files that lost bytes.
 	Unsynced []string `json:"unsynced,omitempty"`
-	// MaxAge is the age of the oldest change of the store that was rolled back. It is 0 after a torn write.
+	// MaxAge is the age of the oldest bytes or name that the store lost. It is 0 after a torn write. A removed file that
+	// comes back does not count, because few stores sync a removal.
 	MaxAge time.Duration `json:"max_age_ns,omitempty"`
 	// StrictOnly lists the paths that the strict durability model rolled back and that the default model keeps.
 	StrictOnly []string `json:"strict_only,omitempty"`
@@ -279,8 +280,8 @@ func (j *journal) losePower(strict bool) (loss Loss, err error) {
 	if strict {
 		undone, loss.StrictOnly = j.nameChanges, changedPaths(j.nameChanges[:n])
 	}
-	if len(undone) > 0 {
-		loss.MaxAge = max(loss.MaxAge, now-undone[0].recordedAt)
+	if i := slices.IndexFunc(undone, (*nameChange).addsName); i >= 0 {
+		loss.MaxAge = max(loss.MaxAge, now-undone[i].recordedAt)
 	}
 	loss.Names = len(undone)
 	loss.Own += len(undone)

@@ -200,7 +200,8 @@ func TestPowerLossReportsTheAgeOfTheOldestChangeThatItDiscards(t *testing.T) {
 	m := newTestMount(t, "")
 	m.send(serverRequest{Arm: true})
 	f := createFile(t, m.path("f"))
-	if err := errors.Join(errOnly(f.WriteString("synced")), f.Sync()); err != nil {
+	old := createFile(t, m.path("old"))
+	if err := errors.Join(errOnly(f.WriteString("synced")), f.Sync(), old.Close(), os.Remove(m.path("old"))); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(wait)

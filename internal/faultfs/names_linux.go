@@ -35,6 +35,10 @@ type nameChange struct {
 	durable    bool   // the change is durable even in the strict durability model
 }
 
+func (c *nameChange) addsName() bool {
+	return slices.ContainsFunc(c.edits, func(e entryEdit) bool { return e.newIno != 0 })
+}
+
 // An entryEdit is the change of one directory entry from one inode to another. Inode 0 means that the entry does not
 // exist.
 type entryEdit struct {

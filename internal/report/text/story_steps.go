@@ -194,7 +194,11 @@ func describeStoryFault(f *run.StoryFault) string {
 	}
 
 	if f.LostFiles != "" || f.LostAge > 0 {
-		text += "; discards unsynced data"
+		lost := "data"
+		if f.LostFiles == "" {
+			lost = "file names"
+		}
+		text += "; discards unsynced " + lost
 		if f.LostAge > 0 {
 			text += " up to " + FormatDuration(f.LostAge) + " old"
 		}

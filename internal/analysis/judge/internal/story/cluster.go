@@ -85,7 +85,8 @@ func (c *cluster) newFault(p periods.Period) fault {
 	f := fault{Span: p.Span, site: e.Site(), effects: record.EffectsOfEvent(e)}
 	f.StoryFault = &run.StoryFault{ID: e.Fault + e.Fix, Kind: e.Kind, Nodes: e.Nodes, Requested: e.Requested, End: p.End}
 	f.isAction = e.Type == run.ActionStarted
-	f.IsOutage = experiment.StopsOrCuts(f.effects)
+	isPeriodic := plan.Params(e.Requested).Has("every_ns") // The node runs for most of that fault's time.
+	f.IsOutage = experiment.StopsOrCuts(f.effects) && !isPeriodic
 
 	if i := slices.IndexFunc(c.res.Actions, func(a run.Action) bool { return a.ID == f.ID }); i >= 0 {
 		f.IsUnverified = c.res.Actions[i].Verified != run.EffectVerified
@@ -193,13 +194,14 @@ func (c *cluster) stateOf(node string, shard int, request run.Span) *run.NodeSta
 	}
 	state.IsCutOff = 2*len(state.Unreachable) > len(peers)
 
+	started := c.lastRestart(node, request.End)
 	for _, f := range c.faults {
-		if f.pauses(node) && f.Start < request.End && request.End < f.Span.End+recentTime {
+		if f.pauses(node) && started <= f.Start && f.Start < request.End && request.End < f.Span.End+recentTime {
 			state.Pause = f.Kind
 			state.HasResumed = request.End > f.Span.End-healLag
 		}
 	}
-	if started := c.lastRestart(node, request.End); started > 0 && request.End-started < recentTime {
+	if started > 0 && request.End-started < recentTime {
 		state.RestartedAt = started
 	}
 	return state

@@ -113,6 +113,8 @@ func (c *cluster) rankLog(s *subject, node string, line logLine) int {
 		return rankRelated
 	case !isAfterBegin, line.topic == nodelog.TopicMembers, line.topic == nodelog.TopicFailure:
 		return rankRoutine
+	case changesData && line.Time.End < s.missed.Start: // The write came later, so this did not remove it.
+		return rankRoutine
 	case changesData && isLaterWitness && !isRoutineRestore:
 		return rankDirect
 	case line.topic == nodelog.TopicTruncation, changesData && isLaterWitness:

@@ -25,6 +25,7 @@ var storyCases = []struct {
 			r.isolate(4000, 5000, "n2")
 			r.put(4500, "n1", "v2")
 			r.get(4600, "n1", "v2")
+			r.log(4495, "n2", "installed a snapshot")
 			r.fault(5000, 9000, "power.loss", "n1").Measured = map[string]any{
 				run.UnsyncedFilesKey: "n1:wal",
 				run.LostDataAgeKey:   8e6,
@@ -100,11 +101,13 @@ var storyCases = []struct {
 			r.leader(1000, "n3", 2)
 			r.leader(2000, "n2", 1)
 			r.put(9000, "n2", "v1")
+			r.fault(9050, 9150, "process.pause", "n3")
 			r.down(9100, 9200, "n3")
 			r.get(9500, "n3", "")
 		},
 		`2.000s n2 is seen as the leader in term 1, after n3 in term 2
 		✗ 9.000s n2 put "v1" → ok after 10ms (leader in term 1)
+		9.050s f1 process.pause on n3 until 9.150s
 		9.100s n3 exits: killed by SIGKILL; starts again after 100ms
 		✗ 9.500s n3 get → no value, out of date (follower of n2 in term 1; restarted 300ms before)`,
 	},
