@@ -60,14 +60,19 @@ func NewStoryPage(s *run.Story) *StoryPage {
 		return nil
 	}
 
+	const maxLogLength = 125 // about one row
 	page := &StoryPage{Title: storyTitle(s), Notes: s.Notes}
 	steps := slices.Concat(s.Steps, s.MoreLogs)
 	slices.SortStableFunc(steps, run.StoryStep.CompareTime)
 	for _, step := range steps {
-		page.Rows = append(page.Rows, NewStoryRow(step))
+		row := NewStoryRow(step)
+		if row.IsLog {
+			row.Text = shorten(row.Text, maxLogLength)
+		}
+		page.Rows = append(page.Rows, row)
 	}
 
-	axis := timeAxis(s.Widen(s.Length() / 25))
+	axis := newTimeAxis(s)
 	for _, at := range plot.TimeTicks(axis.Start, axis.End, 10) {
 		page.Ticks = append(page.Ticks, storyTick{X: axis.x(at), Text: quantity.TimeOffset(at)})
 	}
@@ -104,12 +109,11 @@ func withSharedLane(lanes []run.StoryLane) (out []run.StoryLane) {
 // mergeCrashes removes each fault that only takes the node down once, and names it in that downtime.
 func mergeCrashes(periods []run.StoryPeriod) (out []run.StoryPeriod) {
 	for _, p := range periods { // The downtimes come before the faults.
-		isItsDowntime := func(down run.StoryPeriod) bool {
-			return down.Type == run.DownPeriod && 2*down.Overlap(p.Span) > p.Length()
-		}
+		isItsDowntime := func(down run.StoryPeriod) bool { return down.Type == run.DownPeriod && p.Contains(down.Start) }
+		i := slices.IndexFunc(out, isItsDowntime)
 
 		endsProcess := p.Fault != nil && plan.EffectsOf(p.Fault.Kind, p.Fault.Requested).Any(plan.EndsProcess)
-		if i := slices.IndexFunc(out, isItsDowntime); endsProcess && i >= 0 {
+		if endsProcess && i >= 0 && !slices.ContainsFunc(out[i+1:], isItsDowntime) {
 			out[i].Fault = p.Fault
 		} else {
 			out = append(out, p)
@@ -139,6 +143,17 @@ func (p *StoryPage) addLane(node string, bars []storyBar) {
 
 // A timeAxis is the time that a picture shows.
 type timeAxis run.Span
+
+// newTimeAxis returns a story's span with a margin. It includes a leader that was seen only just after the span.
+func newTimeAxis(s *run.Story) timeAxis {
+	span := s.Span
+	for _, lane := range s.Lanes {
+		for _, p := range lane.Periods {
+			span.End = max(span.End, p.Start)
+		}
+	}
+	return timeAxis(span.Widen(span.Length() / 25))
+}
 
 func (a timeAxis) x(at int64) float64 {
 	share := float64(min(max(at, a.Start), a.End)-a.Start) / float64(max(a.End-a.Start, 1))

@@ -2,6 +2,7 @@ package text
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,7 +36,7 @@ func NewStoryRow(step run.StoryStep) StoryRow {
 	case step.Log != nil:
 		row.Text = step.Log.Text
 		row.IsLog = true
-		row.Place = fmt.Sprintf("%s:%d", step.Log.File, step.Log.Line)
+		row.Place = fmt.Sprintf("%s:%d", path.Base(step.Log.File), step.Log.Line)
 		if step.Log.IsTimeRough {
 			row.Time = fmt.Sprintf("≈%.1fs", float64(step.At)/1e9)
 		}

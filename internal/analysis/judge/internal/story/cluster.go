@@ -278,7 +278,8 @@ func (c *cluster) lanes(s *subject) (lanes []run.StoryLane) {
 	for _, node := range c.rec.Nodes.Names() {
 		lane := run.StoryLane{Node: node}
 		add := func(p run.StoryPeriod) {
-			if p.Touches(s.span) {
+			isSeenLate := p.Type == run.LeaderPeriod && s.span.Contains(p.Start-probeLag)
+			if p.Touches(s.span) || isSeenLate {
 				lane.Periods = append(lane.Periods, p)
 			}
 		}
