@@ -103,6 +103,7 @@ type Role string
 const (
 	RoleLeader       Role = "leader"
 	RoleNextLeader   Role = "next_leader"   // the probe saw it lead just after the reply
+	RoleLoggedLeader Role = "logged_leader" // it has logged its election, which the probe has not seen
 	RoleLastLeader   Role = "last_leader"   // it led when it was last probed, but may have stepped down
 	RoleFormerLeader Role = "former_leader" // the predecessor of the leader, which may not know of that yet
 	RoleFollower     Role = "follower"
@@ -114,7 +115,7 @@ type StoryFault struct {
 	Kind      string         `json:"kind"`
 	Nodes     []string       `json:"nodes"` // names of nodes or links; see [ParseSite]
 	Requested map[string]any `json:"requested,omitempty"`
-	End       int64          `json:"end_ns"`
+	End       int64          `json:"end_ns"`           // of a crash, when its nodes were started again
 	IsOutage  bool           `json:"outage,omitempty"` // it stops nodes or cuts links
 	// IsUnverified is set if no probe confirmed the effect.
 	IsUnverified bool `json:"unverified,omitempty"`

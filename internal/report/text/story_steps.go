@@ -153,7 +153,12 @@ func describeNodeState(s *run.NodeState, at int64) string {
 	case run.RoleLastLeader:
 		role = "last known leader"
 	case run.RoleFormerLeader:
-		role = "former leader; " + s.Leader + " leads"
+		role = "former leader"
+		if s.Leader != "" {
+			role += "; " + s.Leader + " leads"
+		}
+	case run.RoleLoggedLeader:
+		role = "leader by its own log"
 	case run.RoleFollower:
 		role = "follower of " + s.Leader
 	}

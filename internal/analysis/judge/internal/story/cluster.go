@@ -61,10 +61,6 @@ func newCluster(rec *record.Record, res *run.Result) *cluster {
 		c.end = events[len(events)-1].T
 	}
 
-	for _, p := range periods.OfFaultsAndActions(events, c.end) {
-		c.faults = append(c.faults, c.newFault(p))
-	}
-
 	downs := periods.Log{RunEnd: c.end}
 	for _, e := range events {
 		isShutdown := e.Type == run.NodeExited && e.T > rec.LoadEnd() && !record.IsUnexpectedExit(e)
@@ -76,6 +72,9 @@ func newCluster(rec *record.Record, res *run.Result) *cluster {
 	}
 	c.downs = downs.Periods
 
+	for _, p := range periods.OfFaultsAndActions(events, c.end) {
+		c.faults = append(c.faults, c.newFault(p))
+	}
 	c.addReigns()
 	return c
 }
@@ -87,6 +86,11 @@ func (c *cluster) newFault(p periods.Period) fault {
 	f.isAction = e.Type == run.ActionStarted
 	isPeriodic := plan.Params(e.Requested).Has("every_ns") // The node runs for most of that fault's time.
 	f.IsOutage = experiment.StopsOrCuts(f.effects) && !isPeriodic
+
+	// A crash counts as healed only once its nodes are ready, which a node that fails to start never is.
+	if f.effects.Any(plan.EndsProcess) && !f.isAction {
+		f.StoryFault.End = cmp.Or(c.firstRestarts(f), p.End)
+	}
 
 	if i := slices.IndexFunc(c.res.Actions, func(a run.Action) bool { return a.ID == f.ID }); i >= 0 {
 		f.IsUnverified = c.res.Actions[i].Verified != run.EffectVerified
@@ -102,6 +106,17 @@ func (c *cluster) newFault(p periods.Period) fault {
 		f.LostAge = int64(measured.Float(run.LostDataAgeKey))
 	}
 	return f
+}
+
+// firstRestarts returns by when each node that exited during a fault had been started again, or 0.
+func (c *cluster) firstRestarts(f fault) (last int64) {
+	for _, node := range f.site.Nodes {
+		isCaused := func(down periods.Period) bool { return down.Began.Node == node && f.Contains(down.Start) }
+		if i := slices.IndexFunc(c.downs, isCaused); i >= 0 {
+			last = max(last, c.downs[i].End)
+		}
+	}
+	return last
 }
 
 func (c *cluster) addReigns() {
@@ -161,118 +176,6 @@ func lastIndex[T any](list []T, matches func(T) bool) int {
 	return -1
 }
 
-// addNodeStates fills in the state of each node that replied.
-func (c *cluster) addNodeStates(s *subject) {
-	for i, step := range s.steps {
-		if step.State == nil {
-			continue
-		}
-
-		s.steps[i].State = nil
-		if slices.Contains(c.rec.Nodes.Names(), step.Node) {
-			s.steps[i].State = c.stateOf(step.Node, s.shard, periodOf(step))
-		}
-	}
-}
-
-// stateOf returns the state of a node at the end of a request.
-func (c *cluster) stateOf(node string, shard int, request run.Span) *run.NodeState {
-	state := &run.NodeState{}
-	peers := slices.DeleteFunc(experiment.ReplicaSetOf(c.rec, node), func(peer string) bool { return peer == node })
-	if len(peers) > 0 {
-		c.setRole(state, node, shard, request.End)
-	}
-
-	lastsThroughout := func(p run.Span) bool { return p.Start <= request.Start && request.End <= p.End }
-	for _, peer := range peers {
-		isDown := func(d periods.Period) bool { return d.Began.Node == peer && lastsThroughout(d.Span) }
-		isCut := func(f fault) bool { return lastsThroughout(f.Span) && f.cutsBetween(node, peer) }
-
-		if slices.ContainsFunc(c.downs, isDown) || slices.ContainsFunc(c.faults, isCut) {
-			state.Unreachable = append(state.Unreachable, peer)
-		}
-	}
-	state.IsCutOff = 2*len(state.Unreachable) > len(peers)
-
-	started := c.lastRestart(node, request.End)
-	for _, f := range c.faults {
-		if f.pauses(node) && started <= f.Start && f.Start < request.End && request.End < f.Span.End+recentTime {
-			state.Pause = f.Kind
-			state.HasResumed = request.End > f.Span.End-healLag
-		}
-	}
-	if started > 0 && request.End-started < recentTime {
-		state.RestartedAt = started
-	}
-	return state
-}
-
-func (f fault) cutsBetween(a, b string) bool {
-	isBetween := func(l run.Link) bool { return l.Touches(a) && l.Touches(b) }
-	return f.cutsLinks && slices.ContainsFunc(f.site.Links, isBetween)
-}
-
-func (f fault) pauses(node string) bool {
-	onlyStalls := f.IsOutage && f.effects.Any(plan.StallsProcess) && !f.effects.Any(plan.EndsProcess)
-	return onlyStalls && slices.Contains(f.site.Nodes, node)
-}
-
-// lastRestart returns when a node was last started again before a time, or 0.
-func (c *cluster) lastRestart(node string, before int64) int64 {
-	if i := lastIndex(c.downs, func(d periods.Period) bool { return d.Began.Node == node && d.End <= before }); i >= 0 {
-		return c.downs[i].End
-	}
-	return 0
-}
-
-// setRole sets the role of a node, as far as the leader probe has seen it.
-func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64) {
-	reigns := c.reigns[shard]
-	latest := lastIndex(reigns, func(r reign) bool { return r.Start <= at })
-	own := lastIndex(reigns, func(r reign) bool { return r.Start <= at && r.node == node })
-	next := slices.IndexFunc(reigns, func(r reign) bool { return r.Start > at && r.node == node })
-
-	isOwnProcess := own >= 0 && c.lastRestart(node, at) <= max(reigns[own].Start, 0)
-	setLeader := func(role run.Role, r reign) {
-		state.Role = role
-		state.Term = r.term
-		state.ElectedAt = r.electedAt
-	}
-
-	switch {
-	case own >= 0 && reigns[own].Contains(at) && c.mayHaveSteppedDown(reigns[own], at):
-		setLeader(run.RoleLastLeader, reigns[own])
-	case own >= 0 && reigns[own].Contains(at):
-		setLeader(run.RoleLeader, reigns[own])
-	case next >= 0 && reigns[next].isElected && reigns[next].Start-at < probeLag:
-		setLeader(run.RoleNextLeader, reigns[next])
-	case own == latest && isOwnProcess:
-		setLeader(run.RoleLastLeader, reigns[own])
-	case latest >= 0 && reigns[latest].Contains(at):
-		state.Role = run.RoleFollower
-		state.Leader = reigns[latest].node
-		state.Term = reigns[latest].term
-		if isOwnProcess && c.mayNotKnowSuccessor(reigns[own], at) {
-			state.Role = run.RoleFormerLeader
-		}
-	}
-}
-
-// mayHaveSteppedDown reports whether the next probe after a time found that a running node no longer led.
-func (c *cluster) mayHaveSteppedDown(r reign, at int64) bool {
-	endsIt := func(down periods.Period) bool { return down.Began.Node == r.node && down.Start == r.End }
-	return r.End < min(at+probeLag, c.end) && !slices.ContainsFunc(c.downs, endsIt)
-}
-
-// mayNotKnowSuccessor reports whether a leader was replaced just before a time, or during an outage that lasted until
-// then.
-func (c *cluster) mayNotKnowSuccessor(r reign, at int64) bool {
-	hidesSuccessor := func(f fault) bool {
-		return f.IsOutage && slices.Contains(f.nodes(), r.node) && f.Start <= r.End && at < f.Span.End+recentTime
-	}
-	return at < r.End+recentTime || slices.ContainsFunc(c.faults, hidesSuccessor)
-}
-
 // lanes returns the periods of each node that overlap a story.
 func (c *cluster) lanes(s *subject) (lanes []run.StoryLane) {
 	for _, node := range c.rec.Nodes.Names() {
@@ -284,7 +187,7 @@ func (c *cluster) lanes(s *subject) (lanes []run.StoryLane) {
 			}
 		}
 
-		for _, r := range c.reigns[s.shard] {
+		for _, r := range slices.Concat(c.reigns[s.shard], s.loggedReigns) {
 			if r.node == node {
 				add(run.StoryPeriod{Span: r.Span, Type: run.LeaderPeriod, Term: r.term})
 			}

@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -194,7 +193,8 @@ func isUneventfulWrite(o *history.Op) bool {
 // addOtherReads shows whether a write that a read has missed came back, which tells a stale read from a loss. If it
 // did not, it shows when the write was last seen.
 func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
-	var lastSeen, lastMiss, nextWrite *history.Op
+	var lastSeen, lastMiss *history.Op
+	isOverwritten := false
 	for i := range ofKey {
 		o := &ofKey[i]
 		isLaterRead := isAnsweredRead(o) && o.Return > read.Return
@@ -207,8 +207,8 @@ func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 			lastSeen = o
 		case isLaterRead && isSameValue(o.Result, read.Result):
 			lastMiss = o
-		case o.Kind != history.Get && o.Outcome != history.Fail && o.Call > write.Call && nextWrite == nil:
-			nextWrite = o
+		case o.Kind != history.Get && o.Kind != history.Append && o.Outcome == history.OK && o.Call > write.Call:
+			isOverwritten = isOverwritten || o.Kind != history.CAS || o.Swapped
 		}
 	}
 
@@ -219,8 +219,7 @@ func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 
 	if lastMiss != nil {
 		s.addRead(lastMiss, run.StillMissesWrite)
-	} else if nextWrite != nil && write.Kind != history.Append {
-		s.notes = append(s.notes, "No later read shows whether the write came back: the key was written again at "+
-			quantity.TimeOffset(nextWrite.Return)+".")
+	} else if isOverwritten {
+		s.notes = append(s.notes, "The key was overwritten, so no later read shows whether the write came back.")
 	}
 }

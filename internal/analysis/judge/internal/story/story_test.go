@@ -64,7 +64,7 @@ var storyCases = []struct {
 		`1.000s f1 net.partition n1 ↔ n2,n3 until 3.000s
 		✗ 1.100s n1 put "v1" → ok after 10ms (leader in term 1; cut off from n2,n3)
 		✗ 2.000s n2 get → no value, out of date (seen as the leader 100ms later in term 2; n1 unreachable)
-		No later read shows whether the write came back: the key was written again at 2.5s.`,
+		The key was overwritten, so no later read shows whether the write came back.`,
 	},
 	{
 		"a partition that begins during a request, or had no effect, cuts off no node",
@@ -132,6 +132,7 @@ var storyCases = []struct {
 			r.appendTo(1000, "n1", "+a1")
 			r.appendTo(1100, "n1", "+a12")
 			r.appendTo(1200, "n1", "+a3")
+			r.appendTo(850, "n1", "+a8")
 			r.appendTo(1305, "n1", "+a4")
 			r.get(1310, "n1", "v0+a12")
 		},
@@ -167,7 +168,58 @@ var storyCases = []struct {
 		`✗ 1.000s n1 put "v1" → ok after 10ms (last known leader in term 1)
 		1.200s f1 process.kill on n2 until 1.500s
 		1.900s n2 became the leader
-		✗ 2.000s n2 get → no value, out of date (restarted 500ms before)`,
+		✗ 2.000s n2 get → no value, out of date (leader by its own log; restarted 500ms before)`,
+	},
+	{
+		"the probe still sees a leader that is cut off, so the others may not follow it",
+		func(r *testRun) {
+			r.isolate(1000, 5000, "n1")
+			r.log(1500, "n1", "stepping down")
+			r.put(2000, "n1", "v1")
+			r.log(2100, "n2", "became the leader")
+			r.log(2200, "n2", "stepping down")
+			r.get(2500, "n2", "")
+		},
+		`1.000s f1 net.partition n1 ↔ n2,n3 until 5.000s
+		✗ 2.000s n1 put "v1" → ok after 10ms (last known leader in term 1; cut off from n2,n3)
+		2.100s n2 became the leader
+		2.200s n2 stepping down
+		✗ 2.500s n2 get → no value, out of date (n1 unreachable)`,
+	},
+	{
+		"a replica has caught up after a crash, which ends with its restart",
+		func(r *testRun) {
+			r.put(1000, "n1", "v1")
+			r.log(1100, "n2", "taking a snapshot")
+			r.fault(1200, 2500, "process.kill", "n2")
+			r.down(1210, 1500, "n2")
+			r.log(1550, "n2", "restored the snapshot")
+			r.log(1900, "n2", "truncating the log")
+			r.position(3000, "n2", 80, 0)
+			r.down(3100, 3200, "n2")
+			r.position(5100, "n2", 90, 0)
+			r.get(6000, "n2", "")
+		},
+		`✗ 1.000s n1 put "v1" → ok after 10ms (leader in term 1)
+		1.200s f1 process.kill on n2 until 1.500s
+		1.550s n2 restored the snapshot
+		1.900s n2 truncating the log
+		3.100s n2 exits: killed by SIGKILL; starts again after 100ms
+		5.100s n2 reports position 90, like its leader
+		✗ 6.000s n2 get → no value, out of date (follower of n1 in term 1)`,
+	},
+	{
+		"an HTTP load has lost a request",
+		func(r *testRun) {
+			r.fault(500, 800, "disk.delay", "n1")
+			r.put(1000, "n1", "v1")
+			r.fault(2000, 2500, "disk.delay", "n1")
+			r.result.WhyParts.Check = run.DurableCheck
+			r.result.Durability.Lost = []run.LostWrite{{Op: 1, Text: "order 1 is missing"}}
+		},
+		`✗ 1.000s n1 put "v1" → ok after 10ms (leader in term 1)
+		2.000s f2 disk.delay on n1 until 2.500s
+		✗ 60.000s after the load: order 1 is missing`,
 	},
 	{
 		"an append is applied twice",
