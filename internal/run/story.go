@@ -117,6 +117,7 @@ type StoryFault struct {
 	Requested map[string]any `json:"requested,omitempty"`
 	End       int64          `json:"end_ns"`           // of a crash, when its nodes were started again
 	IsOutage  bool           `json:"outage,omitempty"` // it stops nodes or cuts links
+	IsCrash   bool           `json:"crash,omitempty"`  // its only lasting effect is that its nodes are down
 	// IsUnverified is set if no probe confirmed the effect.
 	IsUnverified bool `json:"unverified,omitempty"`
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/report/plot"
 	"brownout/internal/run"
@@ -112,8 +111,7 @@ func mergeCrashes(periods []run.StoryPeriod) (out []run.StoryPeriod) {
 		isItsDowntime := func(down run.StoryPeriod) bool { return down.Type == run.DownPeriod && p.Contains(down.Start) }
 		i := slices.IndexFunc(out, isItsDowntime)
 
-		endsProcess := p.Fault != nil && plan.EffectsOf(p.Fault.Kind, p.Fault.Requested).Any(plan.EndsProcess)
-		if endsProcess && i >= 0 && !slices.ContainsFunc(out[i+1:], isItsDowntime) {
+		if p.Fault != nil && p.Fault.IsCrash && i >= 0 && !slices.ContainsFunc(out[i+1:], isItsDowntime) {
 			out[i].Fault = p.Fault
 		} else {
 			out = append(out, p)

@@ -28,7 +28,7 @@ func longStory() *run.Story {
 	delay := run.StoryPeriod{Span: story.Span, Type: run.FaultPeriod, Fault: &run.StoryFault{ID: "f1", Kind: "disk.delay"}}
 	down := run.StoryPeriod{Span: run.Span{Start: 5 * s, End: 6 * s}, Type: run.DownPeriod}
 	kill := run.StoryPeriod{Span: down.Span, Type: run.FaultPeriod}
-	kill.Fault = &run.StoryFault{ID: "f2", Kind: "power.loss", Nodes: []string{"n1"}, IsOutage: true}
+	kill.Fault = &run.StoryFault{ID: "f2", Kind: "power.loss", Nodes: []string{"n1"}, IsOutage: true, IsCrash: true}
 	story.Lanes = []run.StoryLane{
 		{Node: "n1", Periods: []run.StoryPeriod{down, delay, kill}},
 		{Node: "n2", Periods: []run.StoryPeriod{{Span: story.Span, Type: run.LeaderPeriod, Term: 4}, delay}},

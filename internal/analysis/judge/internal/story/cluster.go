@@ -84,11 +84,15 @@ func (c *cluster) newFault(p periods.Period) fault {
 	f := fault{Span: p.Span, site: e.Site(), effects: record.EffectsOfEvent(e)}
 	f.StoryFault = &run.StoryFault{ID: e.Fault + e.Fix, Kind: e.Kind, Nodes: e.Nodes, Requested: e.Requested, End: p.End}
 	f.isAction = e.Type == run.ActionStarted
-	isPeriodic := plan.Params(e.Requested).Has("every_ns") // The node runs for most of that fault's time.
-	f.IsOutage = experiment.StopsOrCuts(f.effects) && !isPeriodic
+	f.IsCrash = !f.isAction && (plan.OnlyKills(e.Kind, e.Requested) || f.effects.Any(plan.LosesUnsyncedData))
+
+	// A node runs for most of the time of a periodic pause, and of a fault that restarts it with another clock or disk.
+	isPeriodic := plan.Params(e.Requested).Has("every_ns")
+	onlyRestarts := f.effects.Any(plan.EndsProcess) && !f.IsCrash && !f.isAction
+	f.IsOutage = experiment.StopsOrCuts(f.effects) && !isPeriodic && !onlyRestarts
 
 	// A crash counts as healed only once its nodes are ready, which a node that fails to start never is.
-	if f.effects.Any(plan.EndsProcess) && !f.isAction {
+	if f.IsCrash {
 		f.StoryFault.End = cmp.Or(c.firstRestarts(f), p.End)
 	}
 

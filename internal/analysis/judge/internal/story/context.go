@@ -91,6 +91,15 @@ func (c *cluster) electionSteps(s *subject) []run.StoryStep {
 		if hasOldTerm(step.Election) {
 			steps[i].Rank = rankDirect
 		}
+
+		// The probe may have missed a leader in between.
+		ledJustBefore := func(r reign) bool {
+			isLater := func(seen reign) bool { return r.Start < seen.Start && seen.Start < step.At }
+			return r.node != step.Node && r.Start < step.At && !slices.ContainsFunc(c.reigns[s.shard], isLater)
+		}
+		if missed := lastIndex(s.loggedReigns, ledJustBefore); missed >= 0 && step.Election.Term == 0 {
+			step.Election.Previous = s.loggedReigns[missed].node
+		}
 	}
 	return steps
 }
@@ -137,9 +146,7 @@ func (c *cluster) restartSteps(s *subject) (steps []run.StoryStep) {
 	for _, down := range c.downs {
 		node := down.Began.Node
 		isEvidence := func(step run.StoryStep) bool { return step.Node == node && step.At == down.Start }
-		isCause := func(f fault) bool {
-			return !f.isAction && f.effects.Any(plan.EndsProcess) && f.site.Touches(node) && f.Touches(down.Span)
-		}
+		isCause := func(f fault) bool { return f.IsCrash && f.site.Touches(node) && f.Touches(down.Span) }
 		if !down.Touches(s.span) || slices.ContainsFunc(s.steps, isEvidence) || slices.ContainsFunc(c.faults, isCause) {
 			continue
 		}

@@ -77,6 +77,11 @@ func (x logExcerpt) add(node string, line logLine) {
 	x.lines[node] = append(lines[max(len(lines)-maxLinesPerNode, 0):], line)
 }
 
+// protocolOrder is the order in which an election proceeds. It orders the lines that reached their files together.
+var protocolOrder = []nodelog.Topic{
+	nodelog.TopicStepDown, nodelog.TopicVote, nodelog.TopicElected, nodelog.TopicTruncation, nodelog.TopicRestore,
+}
+
 // steps returns a step for each line.
 func (x logExcerpt) steps(c *cluster, s *subject) (steps []run.StoryStep) {
 	for _, node := range c.rec.Nodes.Names() {
@@ -90,7 +95,11 @@ func (x logExcerpt) steps(c *cluster, s *subject) (steps []run.StoryStep) {
 				Text:        line.message,
 				IsTimeRough: line.Time.Length() > 0,
 			}
-			at := min((line.Time.Start+line.Time.End)/2, s.end()-1)
+			at := line.Time.Start
+			if log.IsTimeRough {
+				middle := min(at+line.Time.Length()/2, s.end()-int64(len(protocolOrder)))
+				at = middle + int64(slices.Index(protocolOrder, line.topic))
+			}
 			steps = append(steps, run.StoryStep{At: at, Node: node, Log: log, Rank: c.rankLog(s, node, line)})
 		}
 	}

@@ -1,6 +1,7 @@
 package story
 
 import (
+	"cmp"
 	"slices"
 
 	"brownout/internal/analysis/judge/internal/experiment"
@@ -165,6 +166,8 @@ func (c *cluster) loggedReigns(s *subject, logs logExcerpt) (reigns []reign) {
 			reigns = append(reigns, r)
 		}
 	}
+
+	slices.SortFunc(reigns, func(a, b reign) int { return cmp.Compare(a.Start, b.Start) })
 	return reigns
 }
 

@@ -209,6 +209,25 @@ var storyCases = []struct {
 		✗ 6.000s n2 get → no value, out of date (follower of n1 in term 1)`,
 	},
 	{
+		"a node restarts with another clock, after a leader that only its log shows",
+		func(r *testRun) {
+			r.events = slices.DeleteFunc(r.events, func(e run.Event) bool { return e.Type == run.LeaderChanged })
+			r.leader(-1, "n1", 0)
+			r.put(1000, "n1", "v1")
+			r.log(1500, "n2", "became the leader")
+			r.fault(2000, 9000, "clock.offset", "n3")
+			r.down(2010, 2020, "n3")
+			r.leader(3000, "n3", 0)
+			r.get(6000, "n3", "")
+		},
+		`✗ 1.000s n1 put "v1" → ok after 10ms (leader)
+		1.500s n2 became the leader
+		2.000s f1 clock.offset on n3 until 9.000s
+		2.010s n3 exits: killed by SIGKILL; starts again after 10ms
+		3.000s n3 is seen as the new leader, after n2
+		✗ 6.000s n3 get → no value, out of date (leader)`,
+	},
+	{
 		"an HTTP load has lost a request",
 		func(r *testRun) {
 			r.fault(500, 800, "disk.delay", "n1")
