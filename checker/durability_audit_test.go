@@ -221,7 +221,7 @@ func TestLostWriteHasALongAndAShortDescription(t *testing.T) {
 		get("xb", 9, 10).inFinalPhase()
 	const found = ` found "xb", which starts with the earlier write "x"`
 	want := []LostWrite{{
-		Op: 2, Key: "k7",
+		Read: 5, Op: 2, Key: "k7",
 		Text: `k7: "a" of client 2's append (op 2, n2, 0.003000 to unknown) was returned by a read, ` +
 			"but client 5's get (op 5, n5, 0.009000 to 0.010000 s)" + found,
 		Brief: `k7: "a" of append 2 (n2, 0.003000s) was returned by a read, but get 5 (n5, 0.009000s)` + found,
