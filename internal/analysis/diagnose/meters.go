@@ -66,7 +66,9 @@ var stateMeters = []stateMeter{
 		state: run.InGC, name: gcPauseName, unit: "share", explanation: "GC stopped the world",
 		read: func(w nodePeriod) measurement {
 			sampled := largestWait(w.readStacks("off.gc", stallWait), w.readStacks(kindHeldInGC, stallWait))
-			return firstKnown(w.readStall("runtime.gc_pause_ns"), sampled)
+			paused := firstKnown(w.readStall("runtime.gc_pause_ns"), sampled)
+			paused.value = min(paused.value, 1) // A pause counts when it ends, so it can be longer than the period.
+			return paused
 		},
 	},
 	{
