@@ -54,8 +54,5 @@ func withStoryOfVerdict(r run.Result, diagrams []ViolationDiagram) []ViolationDi
 
 	page := text.NewStoryPage(r.Story)
 	first := ViolationDiagram{Diagram: text.Diagram{Heading: page.Title, Story: page}}
-	if lost := r.Durability.Lost; len(lost) > 0 && r.Verdict == run.Violation {
-		first.Proof = []string{lost[0].Text}
-	}
 	return append([]ViolationDiagram{first}, diagrams...)
 }

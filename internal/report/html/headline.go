@@ -106,6 +106,8 @@ func outcomeText(r run.Result) string {
 		}
 		if v := text.AllViolations(r); len(v) > 0 {
 			r.Why = v[0].Label // The label is enough, because the page shows the violation's diagram below.
+		} else if r.Story != nil {
+			r.Why = r.Story.Title
 		}
 		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
 			return "The run found a violation: " + withFullStop(r.Why)
@@ -117,6 +119,9 @@ func outcomeText(r run.Result) string {
 		}
 		if (r.Reason == run.ExpectationMissed || r.Reason == "") && len(missed) > 0 {
 			return failedExpectationsText(missed)
+		}
+		if r.Story != nil {
+			return "The store failed: " + withFullStop(r.Story.Title)
 		}
 	case run.Inconclusive:
 		if r.EndedInTracedCrash() {

@@ -85,7 +85,6 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 }
 
 func TestReportOfAViolationOpensWithItsStoryEvenIfTheStoredResultHasNone(t *testing.T) {
-	files := loadRecordedRun(t, "violation")
 	for name, change := range map[string]func(*run.Result){
 		"a conflict": func(r *run.Result) { r.Consistency.Violations[0].Story = nil },
 		"a lost write": func(r *run.Result) {
@@ -94,6 +93,7 @@ func TestReportOfAViolationOpensWithItsStoryEvenIfTheStoredResultHasNone(t *test
 			r.Consistency.Violations = nil
 		},
 	} {
+		files := loadRecordedRun(t, "violation")
 		result, err := run.ReadResult(files)
 		if err != nil {
 			t.Fatal(err)
@@ -105,7 +105,10 @@ func TestReportOfAViolationOpensWithItsStoryEvenIfTheStoredResultHasNone(t *test
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, body, _ := strings.Cut(string(page), "<main>")
+		header, body, _ := strings.Cut(string(page), "<main>")
+		if strings.Contains(header, `<p class="why">`) != (result.Consistency.Violations == nil) {
+			t.Errorf("%s: want the reason in the header only if no conflict has it", name)
+		}
 		first, _, _ := strings.Cut(body, "</section>")
 		if strings.Count(first, `class="story"`) != 1 || !strings.Contains(first, "out of date") {
 			t.Errorf("%s: the first section is\n%s", name, first)

@@ -127,6 +127,12 @@ func (v *pageView) Has(id string) bool {
 // HasFinding reports whether a violation's diagram or a failed node precedes the overview.
 func (v *pageView) HasFinding() bool { return len(v.Conflicts)+len(v.FailedNodes) > 0 }
 
+// ShowsReason reports whether the header quotes the verdict's reason, because the headline gives only its kind and no
+// conflict has its details.
+func (v *pageView) ShowsReason() bool {
+	return v.Verdict == run.Inconclusive || (v.Story != nil && len(text.AllViolations(v.Result)) == 0)
+}
+
 // StayedDegraded reports whether the store did not return to normal by itself, which the header then says.
 func (v *pageView) StayedDegraded() bool { return text.StayedDegraded(v.Recovery) }
 

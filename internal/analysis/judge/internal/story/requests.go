@@ -219,7 +219,7 @@ func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 
 	if lastMiss != nil {
 		s.addRead(lastMiss, run.StillMissesWrite)
-	} else if isOverwritten {
+	} else if isOverwritten && read.Phase != history.Final {
 		s.notes = append(s.notes, "The key was overwritten, so no later read shows whether the write came back.")
 	}
 }

@@ -271,7 +271,8 @@ var storyCases = []struct {
 		func(r *testRun) {
 			r.result.FailedNodes = []run.FailedNode{{Node: "n2", State: "exited", FirstError: "panic: x", Exited: 700 * ms}}
 			r.put(1000, "n1", "v1")
-			r.get(9000, "n1", "")
+			r.get(9000, "n1", "").Phase = history.Final
+			r.put(1200, "n1", "v2")
 			r.result.WhyParts.Check = run.DurableCheck
 			r.result.Durability = run.Durability{
 				Lost:   []run.LostWrite{{Op: 1, Key: "k", Read: 2}, {Op: 7}},
