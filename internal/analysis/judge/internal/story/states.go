@@ -134,41 +134,60 @@ func (c *cluster) mayNotKnowSuccessor(r reign, at int64) bool {
 	return at < r.End+recentTime || slices.ContainsFunc(c.faults, hidesSuccessor)
 }
 
-// loggedReigns returns the periods from a node's logged election until the leader probe saw it, or until it may have
-// stopped leading. Of two nodes that both claim to lead without a term, the probe keeps the earlier one.
+// loggedReigns returns the leaderships that the nodes logged and the probe did not see. Of two nodes that both claim to
+// lead without a term, the probe keeps the earlier one. With several shards, a line may be about any of them.
 func (c *cluster) loggedReigns(s *subject, logs logExcerpt) (reigns []reign) {
+	if len(c.reigns) > 1 {
+		return nil
+	}
+
 	for _, node := range c.rec.Nodes.Names() {
 		for _, line := range logs.lines[node] {
-			isSeen := func(r reign) bool { return r.node == node && r.Touches(line.Time.Widen(probeLag)) }
-			if line.topic != nodelog.TopicElected || len(c.reigns) > 1 || slices.ContainsFunc(c.reigns[s.shard], isSeen) {
-				continue
+			if line.topic == nodelog.TopicElected && c.isUnseenElection(node, line, logs) {
+				span := run.Span{Start: line.Time.End, End: c.endOfLoggedReign(node, line, logs, s.span.End)}
+				reigns = append(reigns, reign{Span: span, node: node})
 			}
-
-			r := reign{Span: run.Span{Start: line.Time.End, End: s.span.End}, node: node}
-			endAt := func(at int64) {
-				if at > line.Time.Start {
-					r.End = min(r.End, max(at, r.Start))
-				}
-			}
-			for _, seen := range c.reigns[s.shard] {
-				endAt(seen.Start)
-			}
-			for _, down := range c.downs {
-				if down.Began.Node == node {
-					endAt(down.Start)
-				}
-			}
-			for _, later := range logs.lines[node] {
-				if later.topic == nodelog.TopicStepDown && later.LineNumber > line.LineNumber {
-					endAt(max(later.Time.Start, r.Start))
-				}
-			}
-			reigns = append(reigns, r)
 		}
 	}
 
 	slices.SortFunc(reigns, func(a, b reign) int { return cmp.Compare(a.Start, b.Start) })
 	return reigns
+}
+
+// isUnseenElection reports whether a line is about the node's own election, and the probe has missed that. Some stores
+// log the same words on every node, or on the followers of a leader that the probe sees.
+func (c *cluster) isUnseenElection(node string, line logLine, logs logExcerpt) bool {
+	around := line.Time.Widen(probeLag)
+	isSeen := func(r reign) bool { return around.Contains(r.Start) || (r.node == node && r.Touches(around)) }
+	isSameNews := func(other logLine) bool { return other.topic == nodelog.TopicElected && other.Time.Touches(around) }
+
+	for peer, lines := range logs.lines {
+		if peer != node && slices.ContainsFunc(lines, isSameNews) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(c.reigns[0], isSeen)
+}
+
+// endOfLoggedReign returns when the probe next saw a leader, or the node exited or stepped down, but at most limit.
+func (c *cluster) endOfLoggedReign(node string, elected logLine, logs logExcerpt, limit int64) int64 {
+	ends := []int64{limit}
+	for _, seen := range c.reigns[0] {
+		if seen.Start > elected.Time.Start {
+			ends = append(ends, seen.Start)
+		}
+	}
+	for _, down := range c.downs {
+		if down.Began.Node == node && down.Start > elected.Time.Start {
+			ends = append(ends, down.Start)
+		}
+	}
+	for _, later := range logs.lines[node] {
+		if later.topic == nodelog.TopicStepDown && later.LineNumber > elected.LineNumber {
+			ends = append(ends, later.Time.Start)
+		}
+	}
+	return max(slices.Min(ends), elected.Time.End)
 }
 
 // correctRole uses a node's log where the leader probe has missed its election or its step-down.

@@ -228,6 +228,20 @@ var storyCases = []struct {
 		✗ 6.000s n3 get → no value, out of date (leader)`,
 	},
 	{
+		"two nodes announce the same leader",
+		func(r *testRun) {
+			r.put(1000, "n1", "v1")
+			r.leader(1400, "", 0)
+			r.log(1500, "n2", "3 became the leader")
+			r.log(1510, "n3", "3 became the leader")
+			r.get(2000, "n2", "")
+		},
+		`✗ 1.000s n1 put "v1" → ok after 10ms (leader in term 1)
+		1.500s n2 3 became the leader
+		1.510s n3 3 became the leader
+		✗ 2.000s n2 get → no value, out of date`,
+	},
+	{
 		"an HTTP load has lost a request",
 		func(r *testRun) {
 			r.fault(500, 800, "disk.delay", "n1")
