@@ -15,8 +15,8 @@ import (
 )
 
 // A callSearch is the part of a hunt that injects faults into an application's calls. It learns the calls in a
-// fault-free run, and tries each of callTemplates on each call. After that, its runs of random plans take turns with
-// the hunt's other runs.
+// fault-free run, and tries each of callTemplates on each call. The hunt's other searches wait for
+// that. It then combines the faults at random.
 //
 // Its runs have their own numbers and random stream, so they do not change the plans of the other runs.
 type callSearch struct {
@@ -24,11 +24,9 @@ type callSearch struct {
 	load     plan.Load
 	supports func(search.Fault) bool
 
-	learningRuns   int // number of fault-free runs of this invocation
-	isLearning     bool
-	claimed        map[callTrial]bool // the trials of the runs in progress
-	randomRunsDue  int                // number of runs of random plans to start before the hunt's other runs
-	runsAtLastTurn int                // Hunter.runsStarted when randomRunsDue was last set
+	learningRuns int // number of fault-free runs of this invocation
+	isLearning   bool
+	claimed      map[callTrial]bool // the trials of the runs in progress
 }
 
 // A callTrial is one of callTemplates on one call.
@@ -56,35 +54,24 @@ func (h *Hunter) UseCalls(load plan.Load, supports func(search.Fault) bool) {
 	if h.Report.Calls != nil {
 		h.calls = &callSearch{
 			runSeries: h.newRunSeries("calls", &h.Report.Calls.Runs), load: load, supports: supports,
-			claimed: map[callTrial]bool{}, runsAtLastTurn: h.Report.Runs - h.Report.runsWithOwnNumbers(),
+			claimed: map[callTrial]bool{},
 		}
 	}
 }
 
-// next returns the next run for calls. If there is none, mustWait reports whether the hunt's other runs must wait too.
-func (c *callSearch) next(running int) (job *search.Job, mustWait bool) {
-	coverage := c.Report.Calls
-	switch {
-	case c.isLearning:
-		return nil, true
-	case !coverage.Learned && c.learningRuns < maxLearningRuns:
-		return c.newLearningJob(), false
-	case len(c.queuedSessions) > 0:
-		return nil, false
+// next returns the next run for calls, or nil. c may be nil.
+func (c *callSearch) next(running int) *search.Job {
+	if c == nil || c.isLearning || running >= c.ParallelRuns() {
+		return nil
 	}
+	if !c.Report.Calls.Learned && c.learningRuns < maxLearningRuns {
+		return c.newLearningJob()
+	}
+
 	if trials := c.nextTrials(); len(trials) > 0 {
-		return c.newTrialsJob(trials), false
+		return c.newTrialsJob(trials)
 	}
-	hadOtherRuns := c.runsStarted > c.runsAtLastTurn || c.Generator.Empty()
-	if running == 0 && c.randomRunsDue == 0 && hadOtherRuns {
-		c.randomRunsDue = c.ParallelRuns()
-		c.runsAtLastTurn = c.runsStarted
-	}
-	if c.randomRunsDue > 0 {
-		c.randomRunsDue--
-		return c.newRandomJob(), false
-	}
-	return nil, false
+	return c.newRandomJob()
 }
 
 // hasUntriedFaults reports whether the calls are still to be learned, or have faults that no run has begun. c may be

@@ -99,26 +99,13 @@ func (h *Hold) fault(length time.Duration) search.Fault {
 	return search.Fault{For: length, Kind: plan.CodeDelay, Params: search.Params(params)}
 }
 
-// numRunning returns the number of runs in progress. c may be nil.
-func (c *codeSearch) numRunning() int {
-	if c == nil {
-		return 0
-	}
-	return c.running
-}
-
-// hasTurn reports whether a free slot goes to the functions first. They get every second run. c may be nil.
-func (c *codeSearch) hasTurn() bool {
-	return c != nil && c.started <= c.runsStarted+c.Report.Calls.numRuns()+c.Report.Graphs.numRuns()
-}
-
 // next returns the next run for functions, or nil. c may be nil.
-func (c *codeSearch) next() *search.Job {
+func (c *codeSearch) next(running int) *search.Job {
 	if c == nil {
 		return nil
 	}
 	if len(c.Report.Code.Holds) == 0 {
-		if c.running > 0 || !c.CanStartTrial(0) {
+		if running > 0 || !c.CanStartTrial(0) {
 			return nil
 		}
 		return c.newLearningJob()

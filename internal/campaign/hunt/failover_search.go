@@ -15,14 +15,9 @@ import (
 type failoverSearch struct {
 	runSeries
 	planner *failoverPlanner
-	// otherRunsAtStart is the value of Hunter.runsStarted when this part last started a run.
-	otherRunsAtStart int
 }
 
 const (
-	// openingTime is the first part of a hunt, in which most runs inject failover plans and none injects link graphs.
-	openingTime = 2 * time.Minute
-
 	// Replicas are compared at the end of a run, so the first runs are short.
 	minFailoverPlansPerRun = 2
 	maxFailoverPlansPerRun = 8
@@ -138,14 +133,6 @@ func (h *Hunter) UseFailovers() {
 	h.failovers = &failoverSearch{runSeries: h.newRunSeries("failovers", &h.Report.Failovers.Runs), planner: planner}
 }
 
-// numRunning returns the number of runs in progress. f may be nil.
-func (f *failoverSearch) numRunning() int {
-	if f == nil {
-		return 0
-	}
-	return f.running
-}
-
 // hasStarted reports whether a run of failover plans has started. f may be nil.
 func (f *failoverSearch) hasStarted() bool { return f != nil && f.started > 0 }
 
@@ -154,32 +141,13 @@ func (f *failoverSearch) isInDoubt() bool {
 	return f.Report.Failovers.Runs > 0 && f.Report.Failovers.Completed == 0
 }
 
-// hasPriority reports whether the hunt is in its opening. f may be nil.
-func (f *failoverSearch) hasPriority() bool {
-	return f != nil && f.calls == nil && f.SearchTime() < openingTime && !f.isInDoubt()
-}
-
-// hasTurn reports whether a free slot goes to the failover plans, while the given number of random runs is in progress.
-// Those get the third slot in the opening, and every second one later. f may be nil.
-func (f *failoverSearch) hasTurn(others int) bool {
-	switch {
-	case f == nil:
-		return false
-	case f.hasPriority():
-		return f.running < 2 || others > 0
-	case f.running == 0:
-		return f.runsStarted > f.otherRunsAtStart
-	}
-	return f.running < others
-}
-
 // next returns the next run of failover plans, or nil. f may be nil.
-func (f *failoverSearch) next() *search.Job {
+func (f *failoverSearch) next(running int) *search.Job {
 	if f == nil || f.calls.hasUntriedFaults() {
 		return nil
 	}
 	length := f.Report.Failovers.outageLength()
-	if f.isInDoubt() && (f.running > 0 || length > maxOutageLength) {
+	if f.isInDoubt() && (running > 0 || length > maxOutageLength) {
 		return nil
 	}
 
@@ -187,7 +155,6 @@ func (f *failoverSearch) next() *search.Job {
 	if !f.hasTimeFor(s) {
 		return nil
 	}
-	f.otherRunsAtStart = f.runsStarted
 
 	return f.newSessionJob(s, func(r search.Round, o search.RunResult) (bool, error) {
 		f.Report.Failovers.add(o.Events, length*9/10)

@@ -5,6 +5,7 @@
 //
 // The plans depend only on the seed, the coverage so far and the outcomes.
 //
+// scheduler.go divides the clusters among the random plans and the other searches.
 // The failover_*.go files take the leader down again and again, and get most of a hunt's first minutes.
 // The call*.go files learn an application's calls and schedule the faults on them, in runs with their own numbers. The
 // graph*.go and code_*.go files do the same for link graphs and for held functions.

@@ -63,23 +63,9 @@ func (h *Hunter) UseGraphs(graphs []Graph, failoverTime time.Duration) {
 	h.graphSearch = g
 }
 
-// numRunning returns the number of runs in progress. g may be nil.
-func (g *graphSearch) numRunning() int {
-	if g == nil {
-		return 0
-	}
-	return g.running
-}
-
-// hasTurn reports whether a free slot goes to the graphs first, while the given number of other runs is in progress.
-// The two kinds of runs share the slots evenly, but the hunt begins with one of the others.
-func (g *graphSearch) hasTurn(others int) bool {
-	return g != nil && (g.running < others || (g.running == 0 && g.runsStarted > g.firstRun))
-}
-
 // next returns the next run for graphs, or nil. g may be nil.
-func (g *graphSearch) next() *search.Job {
-	if g == nil || g.running >= g.ParallelRuns() || g.isRetrying || g.calls.hasUntriedFaults() {
+func (g *graphSearch) next(running int) *search.Job {
+	if g == nil || running >= g.ParallelRuns() || g.isRetrying || g.calls.hasUntriedFaults() {
 		return nil
 	}
 	needsLongRun := func(r *GraphResult) bool { return r.Suspected && g.longTries[r.Name] < maxGraphTries }

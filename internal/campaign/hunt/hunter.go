@@ -27,6 +27,7 @@ type Hunter struct {
 	calls           *callSearch     // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
 	graphSearch     *graphSearch    // nil unless the hunt injects link graphs; see [Hunter.UseGraphs]
 	code            *codeSearch     // nil unless the hunt holds functions; see [Hunter.UseCode]
+	scheduler       scheduler
 	tally           *CoverageTally
 	queuedSessions  []Session    // sessions that have been generated but not started
 	runsStarted     int          // number of runs of random plans started, including those of earlier invocations
@@ -122,6 +123,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Generator.FileOps = h.Report.FileOps
 	h.runsStarted = h.Report.Runs - h.Report.runsWithOwnNumbers()
 	h.firstRun = h.runsStarted
+	h.scheduler = scheduler{shares: h.newShares()}
 	h.updateReport()
 	limit := h.ParallelRuns()
 	if (h.graphSearch != nil || h.failovers != nil) && h.Jobs == 0 {
@@ -139,41 +141,18 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 }
 
 // Next returns the next run to start, or nil if there is none. It implements [search.Search].
-func (h *Hunter) Next(running int) (job *search.Job) {
-	others := running - h.graphSearch.numRunning() - h.code.numRunning() - h.failovers.numRunning()
-	if h.code.hasTurn() {
-		job = h.code.next()
-	}
-	if job == nil && h.failovers.hasTurn(others) {
-		job = h.failovers.next()
-	}
-	if job == nil && h.graphSearch.hasTurn(others) && !h.failovers.hasPriority() {
-		job = h.graphSearch.next()
-	}
-	if job == nil && others < h.ParallelRuns() && h.hasRandomPlans() {
-		job = h.nextWithoutGraphs(others)
-	}
-	if job == nil {
-		job = h.graphSearch.next()
-	}
-	if job == nil {
-		job = h.code.next()
-	}
-	return job
-}
+func (h *Hunter) Next(int) *search.Job { return h.scheduler.next(h.SearchTime()) }
 
-// nextWithoutGraphs returns the next run of random plans or for calls, or nil. running counts only such runs. The plans
-// for a group of parallel runs are generated together, after all earlier runs have ended, so that they do not depend on
-// which run ends first.
-func (h *Hunter) nextWithoutGraphs(running int) *search.Job {
+// nextRandomRun returns the next run of random plans, or nil. The plans for a group of parallel runs are generated
+// together, after all earlier runs have ended, so that they do not depend on which run ends first.
+func (h *Hunter) nextRandomRun(running int) *search.Job {
+	if h.Generator.Empty() || h.calls.hasUntriedFaults() {
+		return nil
+	}
+
 	timeLeft := h.Left()
-	if h.calls != nil {
-		if job, mustWait := h.calls.next(running); job != nil || mustWait || h.Generator.Empty() {
-			return job
-		}
-		if h.runsStarted == h.firstRun { // the first plans must not depend on how long the runs for calls took
-			timeLeft = h.TimeLimit
-		}
+	if h.calls != nil && h.runsStarted == h.firstRun { // the first plans must not depend on how long the calls took
+		timeLeft = h.TimeLimit
 	}
 	if running == 0 && len(h.queuedSessions) == 0 {
 		planned := maps.Clone(h.tally.InjectedPlans)

@@ -16,7 +16,6 @@ type runSeries struct {
 	name    string // begins the names of the runs
 	ended   *int   // the part's number of runs in the report
 	started int    // number of runs started, including those of earlier invocations
-	running int    // number of runs in progress
 }
 
 func (h *Hunter) newRunSeries(name string, ended *int) runSeries {
@@ -67,10 +66,8 @@ func (rs *runSeries) newCountedJob(c search.Case, record recordFunc) *search.Job
 	job.Label = fmt.Sprint(rs.name, " ", number+1)
 
 	rs.started++
-	rs.running++
 	started := rs.started
 	job.RecordResult = func(o search.RunResult) (bool, error) {
-		rs.running--
 		added := max(started-*rs.ended, 0)
 		*rs.ended += added
 		rs.Report.Runs += added
