@@ -17,7 +17,8 @@ type bug struct {
 	harm string
 	// isHeldOut marks the test set. Do not look at how a search fares on these bugs while you change the search.
 	isHeldOut bool
-	edits     []edit // none if the bug is in the service
+	isReal    bool   // see realBugs
+	edits     []edit // none if the service switches the bug on
 }
 
 // An edit replaces a fragment in one function of a library. In replacement, $0 is that fragment, and $BUG is an

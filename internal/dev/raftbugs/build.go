@@ -74,7 +74,7 @@ func plantBugs(library, original, edited string) error {
 		return err
 	}
 
-	for _, b := range bugs {
+	for _, b := range allBugs() {
 		if b.library != library {
 			continue
 		}

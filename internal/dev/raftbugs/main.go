@@ -1,6 +1,7 @@
 // Command raftbugs measures how many bugs brownout finds without being told about them. It plants them, one at a time,
-// in a small service on hashicorp/raft and etcd-io/raft, and prints a Markdown table. A failure counts only if the
-// nodes' own record of that run shows harm. Run it as root, in the root of the repository.
+// in a small service on hashicorp/raft and etcd-io/raft, and prints a Markdown table. The set "real" has open bugs of
+// hashicorp/raft instead. A failure counts only if the nodes' own record of that run shows harm. Run it as root, in the
+// root of the repository.
 //
 //	raftbugs [-mode MODE] [-set SET] [-only NAME,...]
 //
@@ -26,8 +27,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// noBugs are the two correct services. Their names switch nothing on.
-var noBugs = []bug{{name: "correct-hashicorp", library: hashicorp}, {name: "correct-etcd", library: etcd}}
+// noBugs are the two services without a known bug. Their names switch nothing on.
+var noBugs = []bug{allFixed, {name: "correct-etcd", library: etcd}}
 
 func main() {
 	var bn bench
@@ -36,7 +37,7 @@ func main() {
 	flag.Uint64Var(&bn.seed, "seed", 1, "the seed of the hunts and runs")
 	flag.DurationVar(&bn.huntTime, "for", 2*time.Minute, "the length of each hunt")
 	mode := flag.String("mode", "hunt", "hunt, minute, harm or correct")
-	set := flag.String("set", "training", "the bugs to plant: training, test or all")
+	set := flag.String("set", "training", "the planted bugs (training, test or all), or real")
 	only := flag.String("only", "", "comma-separated `names` of bugs, in place of a set")
 	flag.Parse()
 
@@ -88,7 +89,7 @@ func measure(bn bench, mode, set, only string) (err error) {
 
 func selectBugs(set, only string) (selected []bug, err error) {
 	if only != "" {
-		all := slices.Concat(bugs, noBugs)
+		all := slices.Concat(allBugs(), noBugs)
 		for name := range strings.SplitSeq(only, ",") {
 			i := slices.IndexFunc(all, func(b bug) bool { return b.name == name })
 			if i < 0 {
@@ -99,8 +100,11 @@ func selectBugs(set, only string) (selected []bug, err error) {
 		return selected, nil
 	}
 
+	if set == "real" {
+		return realBugs, nil
+	}
 	if !slices.Contains([]string{"training", "test", "all"}, set) {
-		return nil, fmt.Errorf("-set %s: want training, test or all", set)
+		return nil, fmt.Errorf("-set %s: want training, test, all or real", set)
 	}
 	isLeftOut := func(b bug) bool { return set != "all" && b.isHeldOut != (set == "test") }
 	return slices.DeleteFunc(slices.Clone(bugs), isLeftOut), nil

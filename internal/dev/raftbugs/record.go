@@ -49,7 +49,7 @@ func findHarm(runDir fs.FS) (harm, error) {
 		return "", fmt.Errorf("no node has recorded a request: %w", fs.ErrNotExist)
 	}
 
-	found := cmp.Or(findWrongApply(lines), findStaleRead(lines))
+	found := cmp.Or(findWrongApply(lines), findStaleRead(lines), findStuckPart(lines))
 	if found == "" && panicLine.Match(stderr) {
 		return panicked, nil
 	}
@@ -127,6 +127,16 @@ func findStaleRead(lines []recordLine) harm {
 			if write.at < read.at && indexOf[read.request] < cmp.Or(indexOf[write.request], math.MaxUint64) {
 				return staleRead
 			}
+		}
+	}
+	return ""
+}
+
+// findStuckPart returns the first part of the library that a node has seen stuck.
+func findStuckPart(lines []recordLine) harm {
+	for _, l := range lines {
+		if l.kind == "stuck" {
+			return harm("stuck " + l.key)
 		}
 	}
 	return ""

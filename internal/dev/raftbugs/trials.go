@@ -1,25 +1,17 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"brownout/internal/campaign/hunt"
 	"brownout/internal/run"
 )
 
-const (
-	// maxHarmRuns is how often a bug's own scenario may run until it shows the harm.
-	maxHarmRuns        = 4
-	reportPollInterval = 250 * time.Millisecond
-)
+// maxHarmRuns is how often a bug's own scenario may run until it shows the harm.
+const maxHarmRuns = 4
 
 // A bench runs brownout on the service.
 type bench struct {
@@ -37,6 +29,9 @@ type result struct {
 	harm  harm
 	after time.Duration // the time until the alarm
 	note  string
+
+	failedRun   string // the directory of a hunt's run that raised the alarm
+	isConfirmed bool   // whether the hunt reports that failure as a finding
 }
 
 func (r result) sawBug() bool { return r.alarm != "" && r.harm != "" }
@@ -55,7 +50,7 @@ func (bn bench) command(
 	cmd.Args = append(cmd.Args, flags...)
 	cmd.Dir = bn.dir
 
-	log, err := os.Create(out + ".log")
+	log, err := os.OpenFile(out+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	return cmd, out, err
@@ -106,64 +101,4 @@ func (bn bench) runOnce(b bug, seed uint64, scenario string) (r result, err erro
 
 	r.harm, err = findHarm(os.DirFS(out))
 	return r, err
-}
-
-// hunt runs a hunt with default settings, and interrupts it once it has seen the bug.
-func (bn bench) hunt(b bug) (r result, err error) {
-	cmd, out, err := bn.command(b, bn.seed, "hunt", "scenario.yaml", "--for", bn.huntTime.String())
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		return r, err
-	}
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-
-	for poll := time.Tick(reportPollInterval); ; {
-		select {
-		case exitErr := <-exited:
-			r, err = scoreHunt(out)
-			if r.alarm == "" && exitErr != nil {
-				r.note = fmt.Sprintf("%s; %v", r.note, exitErr)
-			}
-			return r, err
-		case <-poll:
-			r, _ = scoreHunt(out) // The report may not exist yet.
-			if r.sawBug() {
-				err = cmd.Process.Signal(os.Interrupt)
-				<-exited
-				return r, err
-			}
-		}
-	}
-}
-
-// scoreHunt returns the first failure in a hunt's report whose run shows harm, or else its last failure.
-func scoreHunt(dir string) (r result, err error) {
-	var report hunt.Report
-	text, err := os.ReadFile(filepath.Join(dir, hunt.ReportFile))
-	if err == nil {
-		err = json.Unmarshal(text, &report)
-	}
-	if err != nil {
-		return r, err
-	}
-
-	r.note = fmt.Sprintf("%d plans", report.Plans)
-	if len(report.FailedRecoveries) > 0 {
-		r.alarm = "no recovery"
-	}
-	for _, failure := range slices.Concat(report.Violations, report.UnconfirmedOrPending()) {
-		r.alarm = failure.Kind
-		r.after = time.Duration(failure.After)
-		r.harm, err = findHarm(os.DirFS(failure.Run))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return r, err
-		}
-		if r.harm != "" {
-			break
-		}
-	}
-	return r, nil
 }

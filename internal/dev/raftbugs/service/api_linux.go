@@ -29,6 +29,9 @@ func (a api) routes() http.Handler {
 	mux.HandleFunc("PUT /kv/{key}", a.serveOrForward(a.put))
 	mux.HandleFunc("POST /members/{name}", a.serveOrForward(a.addMember))
 	mux.HandleFunc("GET /status", a.status)
+	if node, isOperated := a.node.(*hashicorpReplica); isOperated {
+		node.addOperatorRoutes(mux)
+	}
 	return mux
 }
 
@@ -105,7 +108,8 @@ func (a api) status(w http.ResponseWriter, _ *http.Request) {
 	if a.node.isLeader() {
 		role = "Leader"
 	}
-	json.NewEncoder(w).Encode(map[string]any{"state": role, "applied_index": a.data.appliedIndex()})
+	index, hash := a.data.position()
+	json.NewEncoder(w).Encode(map[string]any{"state": role, "applied_index": index, "hash": hash})
 }
 
 // send sends a request to another node.

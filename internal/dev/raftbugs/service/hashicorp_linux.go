@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -29,6 +28,8 @@ type hashicorpReplica struct {
 	name        string
 	raft        *raft.Raft
 	barrierTerm atomic.Uint64 // the last term in which a read has waited for a barrier
+
+	lastTransfer atomic.Int64 // when the latest transfer of the leadership ended; see hostTime
 }
 
 func startHashicorp(name, dir string, data *store) (*hashicorpReplica, error) {
@@ -46,16 +47,12 @@ func startHashicorp(name, dir string, data *store) (*hashicorpReplica, error) {
 	if err != nil {
 		return nil, err
 	}
-	address, err := net.ResolveTCPAddr("tcp4", name+raftPort)
-	if err != nil {
-		return nil, err
-	}
-	transport, err := raft.NewTCPTransport(raftPort, address, connsPerPeer, time.Second, os.Stderr)
+	transport, err := newHashicorpTransport(name)
 	if err != nil {
 		return nil, err
 	}
 
-	if name == founder {
+	if name == founder && !isAdded {
 		alone := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: transport.LocalAddr()}}}
 		err = raft.BootstrapCluster(config, logs, logs, snapshots, transport, alone)
 		if errors.Is(err, raft.ErrCantBootstrap) && planted("founder-restarts-alone") {
@@ -66,7 +63,11 @@ func startHashicorp(name, dir string, data *store) (*hashicorpReplica, error) {
 		}
 	}
 
-	node, err := raft.NewRaft(config, stateMachine{data}, logs, logs, snapshots, transport)
+	var entries raft.LogStore = logs
+	if os.Getenv("RAFT_APPENDS_TIME_OUT") != "" {
+		entries = newTimeoutLog(logs)
+	}
+	node, err := raft.NewRaft(config, stateMachine{data}, entries, logs, snapshots, transport)
 	return &hashicorpReplica{name: name, raft: node}, err
 }
 
@@ -87,6 +88,8 @@ func openHashicorpStorage(dir string) (*raftboltdb.BoltStore, raft.SnapshotStore
 
 func (h *hashicorpReplica) write(ctx context.Context, c command) error {
 	err := h.raft.Apply(c.encode(), requestTimeout).Error()
+	h.noteBlockedWrite(err)
+
 	lostLeadership := errors.Is(err, raft.ErrLeadershipLost)
 	if lostLeadership && planted("retries-on-new-leader") {
 		return h.retryOnNewLeader(ctx, c)
@@ -137,9 +140,11 @@ func (h *hashicorpReplica) addMember(_ context.Context, name string) error {
 	return h.raft.AddVoter(raft.ServerID(name), raft.ServerAddress(name+raftPort), 0, requestTimeout).Error()
 }
 
-func (h *hashicorpReplica) isMember() bool {
+func (h *hashicorpReplica) isMember() bool { return h.hasMember(h.name) }
+
+func (h *hashicorpReplica) hasMember(name string) bool {
 	members := h.raft.GetConfiguration().Configuration().Servers
-	return slices.ContainsFunc(members, func(s raft.Server) bool { return string(s.ID) == h.name })
+	return slices.ContainsFunc(members, func(s raft.Server) bool { return string(s.ID) == name })
 }
 
 func (h *hashicorpReplica) isLeader() bool { return h.raft.State() == raft.Leader }

@@ -28,6 +28,9 @@ const (
 
 var activeBug = os.Getenv("RAFT_BUG")
 
+// isAdded is set if an operator adds this node, so that it neither founds a cluster nor joins one.
+var isAdded = os.Getenv("RAFT_IS_ADDED") != ""
+
 func planted(bug string) bool { return activeBug == bug }
 
 // A replica is a node of one of the Raft libraries.
@@ -52,7 +55,7 @@ func main() {
 	node, err := startReplica(os.Getenv("RAFT_LIBRARY"), *name, *dir, data)
 	must(err)
 
-	for retry := time.Tick(joinRetryInterval); *name != founder && !node.isMember(); <-retry {
+	for retry := time.Tick(joinRetryInterval); *name != founder && !isAdded && !node.isMember(); <-retry {
 		if _, err := send(context.Background(), http.MethodPost, founder, "/members/"+*name, "", nil); err != nil {
 			log.Printf("join: %v", err)
 		}

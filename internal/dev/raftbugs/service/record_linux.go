@@ -29,3 +29,6 @@ func recordRefused(c command) { fmt.Println("refused", c.Request, c.Key, hostTim
 func recordRead(key string, found command, began int64) {
 	fmt.Println("read", cmp.Or(found.Request, "none"), key, began, 0)
 }
+
+// recordStuck records that a part of the library no longer makes progress.
+func recordStuck(part string) { fmt.Println("stuck", "none", part, hostTime(), 0) }

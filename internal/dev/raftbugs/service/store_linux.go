@@ -38,11 +38,16 @@ type state struct {
 	Latest map[string]command // by key
 }
 
+// maxIdleRestores is far more snapshots in a row than a node needs to catch up.
+const maxIdleRestores = 20
+
 // A store is the replicated state machine. It lives in memory.
 type store struct {
 	mu    sync.Mutex
 	state state
 	hash  uint64 // combines the hashes of state.Latest
+
+	idleRestores int // number of snapshots that were restored since the last command
 }
 
 func newStore() *store { return &store{state: state{Latest: map[string]command{}}} }
@@ -58,6 +63,12 @@ func (s *store) appliedIndex() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state.Index
+}
+
+func (s *store) position() (index, hash uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Index, s.hash
 }
 
 // skipTo advances past entries that change no key.
@@ -77,6 +88,7 @@ func (s *store) apply(index uint64, c command) {
 	s.hash ^= c.hash()
 	s.state.Latest[c.Key] = c
 	s.state.Index = index
+	s.idleRestores = 0
 	recordApplied(index, c, s.hash)
 }
 
@@ -99,6 +111,11 @@ func (s *store) restore(snapshot []byte) error {
 		for key, c := range s.state.Latest {
 			restored.Latest[key] = c
 		}
+	}
+
+	s.idleRestores++
+	if s.idleRestores == maxIdleRestores {
+		recordStuck("snapshots")
 	}
 
 	s.state = restored
