@@ -84,6 +84,7 @@ type faultSearch struct {
 	series       runner.Series
 	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 	faultFilter  []string               // the value of --fault
+	validEntries map[search.Fault]bool  // see [faultSearch.isValidEntry]
 }
 
 // newFaultSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
@@ -128,6 +129,7 @@ func newFaultSearch(
 	s := &faultSearch{
 		baseScenario: base, plan: p, source: source, faultFilter: opt.faults,
 		hostSupports: func(string) bool { return true },
+		validEntries: map[search.Fault]bool{},
 		Lab: search.Lab{
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{
@@ -197,7 +199,18 @@ func (s *faultSearch) validateTimeline(entries []search.Fault) error {
 
 // supportsFault reports whether both the host and the target support a fault.
 func (s *faultSearch) supportsFault(f search.Fault) bool {
-	return s.isValidTimeline([]search.Fault{f}) && s.hostSupports(f.Kind)
+	return s.isValidEntry(f) && s.hostSupports(f.Kind)
+}
+
+// isValidEntry is like isValidTimeline for one entry. It remembers the result, because a hunt asks about the same
+// examples for each plan, and each question parses the scenario.
+func (s *faultSearch) isValidEntry(f search.Fault) bool {
+	isValid, isKnown := s.validEntries[f]
+	if !isKnown {
+		isValid = s.isValidTimeline([]search.Fault{f})
+		s.validEntries[f] = isValid
+	}
+	return isValid
 }
 
 // printScenario prints the scenario of the generated run c, for --dry-run.
