@@ -322,7 +322,7 @@ func (s *session) setup(ctx context.Context) error {
 	cfg.DisksFrom = s.DisksFrom
 	cfg.Journal = s.cleanupJournal
 	cfg.Emit = s.events.Emit
-	isSearch := s.Trials != nil && !s.Trials.MeasureLatency()
+	isSearch := s.Lean || (s.Trials != nil && !s.Trials.MeasureLatency())
 	cfg.Parallel = isSearch
 	cfg.ResetClients = isSearch
 	cfg.LeanDisk = s.Lean

@@ -43,15 +43,9 @@ func (c *codeSearch) newLearningJob() *search.Job {
 
 // learn stores the holds for the functions on a run's stacks.
 func (c *codeSearch) learn(r search.Round, events []run.Event, holdableName func(node, function string) string) error {
-	var samples []run.StackSample
-	for sample, err := range run.Stacks(run.FS(r.Dir)) {
-		if err != nil {
-			return fmt.Errorf("%w: %w", errNoStacks, err)
-		}
-		samples = append(samples, sample)
-	}
-	if samples == nil {
-		return errNoStacks
+	samples, err := readStackSamples(r.Dir)
+	if err != nil {
+		return err
 	}
 
 	coverage := c.Report.Code
@@ -63,6 +57,21 @@ func (c *codeSearch) learn(r search.Round, events []run.Event, holdableName func
 	c.Logf("%s: learned %s; %d more cannot be held", r.Label, quantity.Plural(functions, "function"),
 		len(coverage.Unholdable))
 	return nil
+}
+
+// readStackSamples returns the stacks of a run. Each error matches errNoStacks.
+func readStackSamples(runDir string) (samples []run.StackSample, _ error) {
+	for sample, err := range run.Stacks(run.FS(runDir)) {
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errNoStacks, err)
+		}
+		samples = append(samples, sample)
+	}
+
+	if samples == nil {
+		return nil, errNoStacks
+	}
+	return samples, nil
 }
 
 // nodesIn returns the nodes that had one of the pool's roles at the end of a run.

@@ -47,10 +47,11 @@ var slowBackgrounds = []faultTemplate{
 
 // Faults at the start and the end of a chain.
 var (
-	laggingNode = faultTemplate{kind: "net.partition", params: "isolate: {who}, plane: peer"}
-	crashes     = []faultTemplate{
+	isolation = faultTemplate{kind: "net.partition", params: "isolate: {who}, plane: peer"}
+	kill      = faultTemplate{kind: "process.kill", params: "on: {who}, restart: {for}"}
+	crashes   = []faultTemplate{
 		{kind: "power.loss", params: "on: {who}, restart: {for}"},
-		{kind: "process.kill", params: "on: {who}, restart: {for}"},
+		kill,
 	}
 )
 
@@ -146,14 +147,14 @@ func (p *failoverPlanner) nextPlan() Plan {
 func (p *failoverPlanner) opening() []search.Fault {
 	p.openings++
 	node := p.pickNode(p.replicas)
-	if len(p.supportedOn(node, laggingNode)) == 0 {
+	if len(p.supportedOn(node, isolation)) == 0 {
 		return nil
 	}
 
-	farBehind := p.newFault(laggingNode, node, 0, max(longLag, p.outageLength))
+	farBehind := p.newFault(isolation, node, 0, max(longLag, p.outageLength))
 	switch p.openings % 4 {
 	case 1:
-		return []search.Fault{p.newFault(laggingNode, "one follower", backgroundLeadTime, shortLag)}
+		return []search.Fault{p.newFault(isolation, "one follower", backgroundLeadTime, shortLag)}
 	case 2:
 		return []search.Fault{farBehind}
 	case 3:

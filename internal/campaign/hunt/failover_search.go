@@ -121,8 +121,8 @@ func timeToFailover(leader string, fired run.Event, later []run.Event) (took tim
 	return 0, false
 }
 
-// UseFailovers makes the hunt inject failover plans, if the target has a leader. It does nothing in a resumed hunt that
-// began without them.
+// UseFailovers makes the hunt inject failover plans and races, if the target has a leader. It does nothing in a resumed
+// hunt that began without failover plans.
 func (h *Hunter) UseFailovers() {
 	planner := h.Generator.newFailoverPlanner()
 	if planner == nil || (h.Report.Failovers == nil && h.Report.Runs > 0) {
@@ -131,6 +131,7 @@ func (h *Hunter) UseFailovers() {
 
 	h.Report.Failovers = cmp.Or(h.Report.Failovers, &FailoverCoverage{Times: []time.Duration{}})
 	h.failovers = &failoverSearch{runSeries: h.newRunSeries("failovers", &h.Report.Failovers.Runs), planner: planner}
+	h.races = h.newRaceSearch(*planner)
 }
 
 // hasStarted reports whether a run of failover plans has started. f may be nil.
@@ -169,13 +170,21 @@ func (f *failoverSearch) session(number int, outageLength time.Duration) Session
 	}
 	plans := f.planner.draw(number, count, outageLength)
 
-	// TCP and many stores double the time between retries, so a node may stay behind for as long as it was cut off.
-	like, _ := f.caseOfRun(number)
-	like.Recover = max(like.Recover, search.MinRecoveryTimeout) + max(longLag, 2*outageLength)
-
-	// Under the full load, a node that returns may always need a snapshot, which hides how the store repairs a log.
+	like := f.baseCase(number, outageLength)
 	if hasLightLoad := number%3 == 1; hasLightLoad {
-		like.Rate = min(like.Rate, max(like.Rate/3, minLightRate))
+		like.Rate = lightRate(like.Rate)
 	}
 	return NewSession(like, plans)
 }
+
+// baseCase returns the settings of a run whose outages have the given length.
+func (f *failoverSearch) baseCase(number int, outageLength time.Duration) search.Case {
+	// TCP and many stores double the time between retries, so a node may stay behind for as long as it was cut off.
+	like, _ := f.caseOfRun(number)
+	like.Recover = max(like.Recover, search.MinRecoveryTimeout) + max(longLag, 2*outageLength)
+	return like
+}
+
+// lightRate returns a rate at which a node that returns is repaired from the log. Under the full load, it may always
+// need a snapshot.
+func lightRate(rate int) int { return min(rate, max(rate/3, minLightRate)) }

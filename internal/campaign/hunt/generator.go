@@ -7,6 +7,7 @@
 //
 // scheduler.go divides the clusters among the random plans and the other searches.
 // The failover_*.go files take the leader down again and again, and get most of a hunt's first minutes.
+// The race_*.go files replace a leader that is in the middle of something.
 // The call*.go files learn an application's calls and schedule the faults on them, in runs with their own numbers. The
 // graph*.go and code_*.go files do the same for link graphs and for held functions.
 package hunt
@@ -47,6 +48,10 @@ type Plan struct {
 	// Survivable is set if the faults affect only a minority of the nodes at a time, so that the store must also stay
 	// available.
 	Survivable bool
+
+	// LoadAfter is how long the load continues after the plan, which then has a run to itself, and may change the
+	// load. If it is 0, the load continues until the store has recovered.
+	LoadAfter time.Duration
 }
 
 func (p Plan) length() time.Duration { return search.LatestEnd(p.Faults) }

@@ -24,6 +24,7 @@ type Hunter struct {
 	Report           Report   // report of the hunt to resume; zero for a new hunt
 
 	failovers       *failoverSearch // nil unless the target has a leader; see [Hunter.UseFailovers]
+	races           *raceSearch     // nil if failovers is nil
 	calls           *callSearch     // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
 	graphSearch     *graphSearch    // nil unless the hunt injects link graphs; see [Hunter.UseGraphs]
 	code            *codeSearch     // nil unless the hunt holds functions; see [Hunter.UseCode]
@@ -40,7 +41,7 @@ const plansPerRun = 11
 
 // extraReplicationJobs is the number of runs that a hunt adds for failover plans and link graphs, if the host has
 // capacity. Such runs mostly wait.
-const extraReplicationJobs = 2
+const extraReplicationJobs = 5
 
 // HasFaults reports whether the hunt can inject any fault.
 func (h *Hunter) HasFaults() bool {

@@ -51,15 +51,17 @@ type Report struct {
 	Graphs *GraphCoverage `json:"graphs,omitempty"`
 	// Failovers is nil unless the hunt injects failover plans; see [Hunter.UseFailovers].
 	Failovers *FailoverCoverage `json:"failovers,omitempty"`
-	Activity  Activity          `json:"activity,omitzero"`
+	// Races is nil if Failovers is, and in the reports of older versions.
+	Races    *RaceCoverage `json:"races,omitempty"`
+	Activity Activity      `json:"activity,omitzero"`
 	// Code is nil unless the hunt holds functions; see [Hunter.UseCode].
 	Code   *CodeCoverage `json:"code,omitempty"`
 	Stalls []Stall       `json:"stalls,omitempty"`
 }
 
-// runsWithOwnNumbers returns the number of runs for failovers, calls, link graphs and functions.
+// runsWithOwnNumbers returns the number of runs for failovers, races, calls, link graphs and functions.
 func (r Report) runsWithOwnNumbers() int {
-	return r.Failovers.numRuns() + r.Calls.numRuns() + r.Graphs.numRuns() + r.Code.numRuns()
+	return r.Failovers.numRuns() + r.Races.numRuns() + r.Calls.numRuns() + r.Graphs.numRuns() + r.Code.numRuns()
 }
 
 // Verdict returns the overall verdict. It is a pass only if some run had no violation and the store recovered from

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/campaign/search"
 )
 
-// A runSeries makes the runs of one part of a hunt: its failovers, calls, link graphs or functions. They have their
+// A runSeries makes the runs of one part of a hunt: its failovers, races, calls, link graphs or functions. They have their
 // own numbers, so they do not change the plans of the hunt's other runs.
 type runSeries struct {
 	*Hunter
@@ -32,6 +32,10 @@ func (rs *runSeries) hasTimeFor(s Session) bool {
 
 // newSessionJob returns the next run, which injects those of a session's plans that fit in the time limit.
 func (rs *runSeries) newSessionJob(s Session, record recordFunc) *search.Job {
+	if s.keepsPlannedTimes() {
+		return rs.newCountedJob(s.Case, record)
+	}
+
 	trials := s.Trials(s.planStarts)
 	begun := rs.limitTrials(s, trials)
 	job := rs.newCountedJob(s.Case, func(r search.Round, o search.RunResult) (bool, error) {

@@ -32,6 +32,7 @@ func (h *Hunter) newShares() []*share {
 		{next: h.code.next, weightInOpening: 8, weightLater: 8},
 		{next: h.calls.next, weightInOpening: 6, weightLater: 2},
 		{next: h.failovers.next, weightInOpening: 6, weightLater: 2},
+		{next: h.races.next, weightInOpening: 0, weightLater: 3},
 		{next: h.nextRandomRun, weightInOpening: 2, weightLater: 2},
 		{next: h.graphSearch.next, weightInOpening: h.weightOfGraphsInOpening(), weightLater: 1},
 	}

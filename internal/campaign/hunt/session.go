@@ -1,7 +1,9 @@
 package hunt
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"brownout/internal/campaign/search"
@@ -40,6 +42,7 @@ func newSessionAfter(warmup time.Duration, base search.Case, plans []Plan) Sessi
 			s.Faults = append(s.Faults, f)
 		}
 		at += p.length() + s.QuietPeriod()
+		s.After = cmp.Or(p.LoadAfter, s.QuietPeriod())
 	}
 	return s
 }
@@ -62,8 +65,18 @@ func (s Session) endOfPlanAt(at int64) int64 {
 	return search.AtEnd
 }
 
+// keepsPlannedTimes reports whether the run follows its timeline like any scenario. Otherwise it starts each plan as
+// soon as the store has recovered, which would leave the load's changes behind.
+func (s Session) keepsPlannedTimes() bool {
+	return slices.ContainsFunc(s.Plans, func(p Plan) bool { return p.LoadAfter > 0 })
+}
+
 // withStartedPlans returns the session with only the plans that its run has started, at their actual start times.
 func (s Session) withStartedPlans(events []run.Event) Session {
+	if s.keepsPlannedTimes() {
+		return s
+	}
+
 	out := Session{Case: s.Case}
 	for _, t := range search.StartedTrials(events) {
 		out.Plans = append(out.Plans, s.Plans[t.Trial])

@@ -157,11 +157,13 @@ func (c Case) Timeline() string {
 // timelineLists yields the name and the entries of each non-empty list of the timeline: load, faults and actions.
 func (c Case) timelineLists() iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
-		if c.startsWithWipe() && !yield("load", []string{fmt.Sprintf("{at: 0s, for: %v, rate: 0/s}", wipePause)}) {
-			return
+		load := slices.DeleteFunc(slices.Clone(c.Faults), func(f Fault) bool { return !f.ChangesLoad() })
+		if c.startsWithWipe() {
+			load = append(load, Fault{For: wipePause, Kind: LoadKind, Params: "rate: 0/s"})
 		}
+
 		faults, actions := SplitFaultsAndActions(c.Faults)
-		for i, list := range [][]Fault{faults, actions} {
+		for i, list := range [][]Fault{load, faults, actions} {
 			var entries []string
 			for n, f := range list {
 				if f.ArmAfterPrevious && n > 0 {
@@ -169,7 +171,7 @@ func (c Case) timelineLists() iter.Seq2[string, []string] {
 				}
 				entries = append(entries, f.String())
 			}
-			if entries != nil && !yield([]string{"faults", "actions"}[i], entries) {
+			if entries != nil && !yield([]string{"load", "faults", "actions"}[i], entries) {
 				return
 			}
 		}

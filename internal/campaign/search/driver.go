@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 )
 
@@ -156,11 +157,8 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 	if job == nil {
 		return false
 	}
-	begin := job.Trials.Begin
-	retired := false
-	job.Trials.Begin = func(trial int) bool {
-		retired = retired || (job.Trials.Hurry && trial >= minTrialsBeforeShedding && d.shedRun.Swap(false))
-		return !retired && begin(trial)
+	if job.Trials != nil {
+		d.allowShedding(job.Trials)
 	}
 	d.numRunning++
 	d.findings.Started = append(d.findings.Started,
@@ -176,6 +174,16 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 		d.endedJobs <- endedJob{job, played, err, context.Cause(ctx)}
 	}()
 	return true
+}
+
+// allowShedding makes a run skip its remaining trials if the host needs relief.
+func (d *searchDriver) allowShedding(trials *plan.Trials) {
+	begin := trials.Begin
+	retired := false
+	trials.Begin = func(trial int) bool {
+		retired = retired || (trials.Hurry && trial >= minTrialsBeforeShedding && d.shedRun.Swap(false))
+		return !retired && begin(trial)
+	}
 }
 
 // hasFinalFinding reports whether the search has a finding and, without [Options.ContinueAfterFinding], must end.

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Fault is one entry of a scenario's timeline: a fault or an action.
+// A Fault is one entry of a scenario's timeline: a fault, an action or a change of the load.
 type Fault struct {
 	At   time.Duration `json:"at_ns"`
 	For  time.Duration `json:"for_ns"`
@@ -30,6 +30,9 @@ type Fault struct {
 	ArmAfterPrevious bool `json:"chained,omitempty"`
 }
 
+// LoadKind is the [Fault.Kind] of an entry that changes the load. Its parameters are those of the change.
+const LoadKind = "load"
+
 // LengthPlaceholder stands for the fault's duration in [Fault.Params].
 const LengthPlaceholder = "{for}"
 
@@ -43,6 +46,10 @@ const (
 // String returns the fault in scenario syntax.
 func (f Fault) String() string {
 	length := quantity.Duration(f.For)
+	if f.ChangesLoad() {
+		return fmt.Sprintf("{at: %s, for: %s, %s}", quantity.Duration(f.At), length, f.Params)
+	}
+
 	ends := fmt.Sprintf("for: %s, ", length)
 	if strings.Contains(string(f.Params), LengthPlaceholder) {
 		ends = ""
@@ -83,10 +90,19 @@ func (f Fault) IsAction() bool {
 	return ok
 }
 
-// SplitFaultsAndActions separates timeline entries into faults and operator actions.
+// ChangesLoad reports whether the timeline entry belongs in timeline.load.
+func (f Fault) ChangesLoad() bool { return f.Kind == LoadKind }
+
+// SplitFaultsAndActions separates timeline entries into faults and operator actions. It leaves out changes of the load.
 func SplitFaultsAndActions(all []Fault) (faults, actions []Fault) {
-	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
-		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
+	for _, f := range all {
+		if f.IsAction() {
+			actions = append(actions, f)
+		} else if !f.ChangesLoad() {
+			faults = append(faults, f)
+		}
+	}
+	return faults, actions
 }
 
 // CallsOf names the calls into which the faults are injected. It returns "" if there are none.

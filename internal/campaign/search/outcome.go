@@ -212,7 +212,8 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 	case res.Reason == run.NodeEnded: // Something outside the run killed a node.
 	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, isStoreFailure)):
 		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
-		o.Excused = !disturbed && StartedTrials(events) != nil
+		hasBegun := StartedTrials(events) != nil || firstEventTime(events, run.FaultFired) != AtEnd
+		o.Excused = !disturbed && hasBegun
 		if excusedHang {
 			o.At = res.Progress.Start
 		}

@@ -34,7 +34,7 @@ func ReadForResume[T any](dir string, want shard.Identity, read func(string) (T,
 }
 
 // runDirPattern matches the directories of a search's runs and reproductions.
-var runDirPattern = regexp.MustCompile(`^(run|calls|graphs|code|try)-\d+$`)
+var runDirPattern = regexp.MustCompile(`^(run|failovers|races|calls|graphs|code|try)-\d+$`)
 
 // judgeUnfinishedRuns judges the runs that a killed search left behind. A run with a violation becomes a pending
 // failure, and the other runs are removed.

@@ -31,6 +31,9 @@ func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Gener
 
 // maySelectFault reports whether --fault allows a fault, and the host and the target support it.
 func (s *faultSearch) maySelectFault(f search.Fault) bool {
+	if f.ChangesLoad() {
+		return s.isValidEntry(f)
+	}
 	return (len(s.faultFilter) == 0 || filterSelects(s.faultFilter, f.Kind)) && s.supportsFault(f)
 }
 

@@ -1,0 +1,122 @@
+package hunt
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/search"
+	"brownout/internal/plan"
+)
+
+// A failover plan meets a leader that is nearly idle. In a race, the leader is in the middle of something when it is
+// replaced: a backlog of writes, one of its own functions, or a transfer of the leadership. What that leaves behind
+// shows once the node rejoins, or leads again.
+
+// A raceKind is what the leader is doing when it is replaced.
+type raceKind int
+
+const (
+	burstRace raceKind = iota
+	holdRace
+	transferRace
+)
+
+// raceRotation is the order of the races. A hold tests only one of many functions, so most races are holds.
+var raceRotation = []raceKind{burstRace, holdRace, transferRace, holdRace, holdRace}
+
+var (
+	// slowCommits makes requests queue up in the leader, which then handles them in large batches.
+	slowCommits = faultTemplate{kind: "disk.delay", params: "on: {who}, op: fsync, add: {80ms..130ms}"}
+	// A largeBurst leaves more entries in the old leader's log than a snapshot replaces. A smallBurst fills a batch.
+	largeBurst = faultTemplate{kind: search.LoadKind, params: "rate: {1400..2400}/s"}
+	smallBurst = faultTemplate{kind: search.LoadKind, params: "rate: {300..500}/s"}
+)
+
+const (
+	burstLength = 600 * time.Millisecond
+	// holdLeadTime is how long a function is held before its leader is cut off, so that a call is likely to wait.
+	holdLeadTime = 300 * time.Millisecond
+	// rejoinTime is enough for a node that returns to hear from the new leader.
+	rejoinTime = time.Second
+	// failedTransfers in a row fill the queues that a store may keep for a node.
+	failedTransfers  = 3
+	transferInterval = 700 * time.Millisecond
+)
+
+// burst cuts off the leader just as a backlog enters its log. The load ends with the partition, because the new
+// leader's log would otherwise outgrow the old one's, and hide how the store repairs it.
+func (p *failoverPlanner) burst() Plan {
+	length := p.randomDuration(p.outageLength, max(longLag, p.outageLength))
+	faults := slices.Concat(
+		[]search.Fault{p.newFault(isolation, roleLeader, burstLength, length)},
+		p.backlog(largeBurst))
+
+	return Plan{Cell: failoverCell, Faults: faults, Survivable: len(p.replicas) > 2, LoadAfter: 100 * time.Millisecond}
+}
+
+// hold keeps a function of the leader waiting while that node is replaced, and until it has heard from its successor.
+// Two more outages let clients see the data of each replica.
+func (p *failoverPlanner) hold(function string) Plan {
+	outage := p.newFault(isolation, roleLeader, burstLength, p.outageLength)
+	held := (&Hold{Function: function, Role: roleLeader}).fault(holdLeadTime + outage.For + rejoinTime)
+	held.At = outage.At - holdLeadTime
+
+	second := p.newFault(isolation, roleLeader, held.End()+rejoinTime, p.outageLength)
+	third := p.newFault(isolation, roleLeader, second.End(), p.outageLength)
+	faults := slices.Concat([]search.Fault{held, outage, second, third}, p.backlog(smallBurst))
+	return Plan{Cell: failoverCell, Faults: faults, LoadAfter: rejoinTime}
+}
+
+// backlog returns a burst of load at the start of a plan, and the slow disk behind which it queues up.
+func (p *failoverPlanner) backlog(burst faultTemplate) (entries []search.Fault) {
+	for _, t := range p.supportedOn(roleLeader, slowCommits, burst) {
+		entries = append(entries, p.newFault(t, roleLeader, 0, burstLength))
+	}
+	return entries
+}
+
+// transfers asks the leader to hand over to a node that is down, and then deposes it. At last each replica leads.
+func (p *failoverPlanner) transfers() Plan {
+	absent := p.pickNode(p.replicas)
+	var moves []search.Fault
+	at := p.outageLength + rejoinTime // The absent node may have been the leader.
+	move := func(to string) {
+		moves = append(moves, leaderMove(to, at))
+		at += transferInterval
+	}
+
+	for range failedTransfers {
+		move(absent)
+	}
+	outage := p.newFault(isolation, roleLeader, at, p.outageLength)
+	at = outage.End() + p.outageLength + rejoinTime
+	for _, node := range p.replicas {
+		move(node)
+	}
+
+	faults := []search.Fault{outage, p.newFault(kill, absent, 0, outage.End())}
+	return Plan{Cell: failoverCell, Faults: append(faults, moves...)}
+}
+
+func leaderMove(to string, at time.Duration) search.Fault {
+	params := fmt.Sprintf("on: %s, to: %s", roleLeader, to)
+	return search.Fault{At: at, For: transferInterval, Kind: plan.LeaderMove, Params: search.Params(params)}
+}
+
+// supportsRace reports whether the hunt may inject what a kind of race needs.
+func (p *failoverPlanner) supportsRace(kind raceKind) bool {
+	if len(p.supportedOn(roleLeader, isolation)) == 0 {
+		return false
+	}
+
+	switch kind {
+	case burstRace:
+		return len(p.supportedOn(roleLeader, largeBurst)) > 0
+	case holdRace:
+		return p.supports((&Hold{Function: "main", Role: roleLeader}).fault(shortHoldLength))
+	}
+
+	movesLeader := func(a actionSequence) bool { return a.steps[0].kind == plan.LeaderMove }
+	return slices.ContainsFunc(p.actionSequences, movesLeader) && len(p.supportedOn(p.replicas[0], kill)) > 0
+}
