@@ -34,6 +34,8 @@ var (
 )
 
 const (
+	leaderSamplingTime = 6 * time.Second
+
 	burstLength = 600 * time.Millisecond
 	// holdLeadTime is how long a function is held before its leader is cut off, so that a call is likely to wait.
 	holdLeadTime = 300 * time.Millisecond
@@ -66,6 +68,16 @@ func (p *failoverPlanner) hold(function string) Plan {
 	third := p.newFault(isolation, roleLeader, second.End(), p.outageLength)
 	faults := slices.Concat([]search.Fault{held, outage, second, third}, p.backlog(smallBurst))
 	return Plan{Cell: failoverCell, Faults: faults, LoadAfter: rejoinTime}
+}
+
+// sampling returns the plan during which the stacks are sampled. Under a light load, they would miss the functions
+// that return quickly.
+func (p *failoverPlanner) sampling() Plan {
+	load := search.Fault{For: leaderSamplingTime, Kind: search.LoadKind, Params: "rate: 600/s"}
+	if !p.supports(load) {
+		return Plan{LoadAfter: leaderSamplingTime}
+	}
+	return Plan{Faults: []search.Fault{load}, LoadAfter: shortLag}
 }
 
 // backlog returns a burst of load at the start of a plan, and the slow disk behind which it queues up.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"brownout/internal/campaign/search"
 	"brownout/internal/run"
@@ -21,11 +20,8 @@ type raceSearch struct {
 	holdsStarted int // including those of earlier invocations
 }
 
-const (
-	// leaderSamplingTime is the length of the fault-free run whose stacks supply the leader's functions.
-	leaderSamplingTime = 8 * time.Second
-	maxLeaderFunctions = 40
-)
+// maxLeaderFunctions is about as many as a hunt of a quarter of an hour holds.
+const maxLeaderFunctions = 60
 
 // RaceCoverage counts the races in runs with a verdict whose main fault was verified.
 type RaceCoverage struct {
@@ -156,7 +152,7 @@ func (c *RaceCoverage) add(kind raceKind, function string, isVerified bool) {
 	}
 }
 
-// newLearningJob returns the fault-free run whose stacks supply the leader's functions, or nil if no time is left.
+// newLearningJob returns the run whose stacks supply the leader's functions, or nil if no time is left.
 func (r *raceSearch) newLearningJob() *search.Job {
 	if !r.CanStartTrial(2 * leaderSamplingTime) {
 		return nil
@@ -164,13 +160,14 @@ func (r *raceSearch) newLearningJob() *search.Job {
 	r.isLearning = true
 
 	var programs nodePrograms
-	job := r.newFaultFreeJob(r.faultFreeCase(leaderSamplingTime), func(round search.Round, o search.RunResult) (bool, error) {
+	s := NewSession(r.Like, []Plan{r.planner.sampling()})
+	job := r.newSessionJob(s, func(round search.Round, o search.RunResult) (bool, error) {
 		r.isLearning = false
 		if o.HasVerdict() {
 			samples, _ := readStackSamples(round.Dir) // Without stacks, the summary says that no function was held.
 			r.Report.Races.Functions = leaderFunctions(samples, o.Events, r.planner.replicas, programs.holdableName)
 		}
-		return o.HasVerdict(), r.recordRun(Session{Case: r.Like}, round, o)
+		return o.HasVerdict(), r.recordRun(s, round, o)
 	})
 	job.RecordStacks = true
 	job.InspectProcesses = programs.add
@@ -189,10 +186,10 @@ func leaderFunctions(
 
 	names := []string{}
 	for f := range ofLeader.ranked() {
-		if len(names) == maxLeaderFunctions {
-			break
+		if isPromising := f.weight() == 1; !isPromising || len(names) == maxLeaderFunctions {
+			continue
 		}
-		if name := holdableName(f.node, f.name); name != "" && !f.seemsEndless() && !slices.Contains(names, name) {
+		if name := holdableName(f.node, f.name); name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
