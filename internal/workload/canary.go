@@ -38,12 +38,16 @@ func canaryKey(n int) string { return keyName(canaryKeyBase + n) }
 
 func isCanary(key string) bool { return keyNumber(key) >= canaryKeyBase }
 
-// A canaryWriter writes a load's canaries. Only one goroutine uses it, apart from the schedule and abandonWrite.
+// A canaryWriter writes a load's canaries. Only one goroutine uses it, apart from the schedule, the detour and
+// abandonWrite.
 type canaryWriter struct {
 	kind      history.Kind // the operation that inserts them; "" if there are none
 	canDelete bool
 	client    *untimedClient
 	schedule  canarySchedule
+
+	detour       canaryDetour
+	detourClient *untimedClient // nil before the first detour
 
 	log          *history.Log
 	clientNumber int
@@ -160,8 +164,12 @@ func (l *load) sendCanary(kind history.Kind, key string) *history.Op {
 	if op.Value != nil {
 		l.audit.versions.begin(key, *op.Value)
 	}
-	l.sendUntimed(ctx, w.client, op, req)
-	l.freeHTTPWorker(w.client)
+	client := w.clientVia(w.detour.begin(int64(l.clock.Now())))
+	l.sendUntimed(ctx, client, op, req)
+	l.freeHTTPWorker(client)
+	if op.Outcome == history.OK {
+		w.detour.noteAcknowledgedCanary()
+	}
 	if kind == history.Delete && op.Outcome == history.OK && !l.knowsReplyToDelete() {
 		op.Outcome = history.Unknown
 		op.Error = "the load has no delete, so the reply to one was not tested"
@@ -169,6 +177,9 @@ func (l *load) sendCanary(kind history.Kind, key string) *history.Op {
 
 	l.audit.versions.noteOutcome(op)
 	l.recordCanaryWrite(op)
+	if isFromLeader := op.Outcome == history.OK && client == w.client; isFromLeader && kind != history.Delete {
+		l.noteLeaderWrite(op)
+	}
 	return op
 }
 
@@ -204,7 +215,5 @@ func (l *load) recordCanaryWrite(op *history.Op) {
 	w.log.Add(op)
 	if op.Outcome == history.Unknown {
 		w.clientNumber = l.newClientNumber()
-	} else if op.Kind != history.Delete {
-		l.noteLeaderWrite(op)
 	}
 }

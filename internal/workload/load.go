@@ -164,6 +164,7 @@ func (p *pool) closeClients() {
 	p.shrinkTo(0)
 	p.readers.close()
 	p.canaryWriter.client.close()
+	p.canaryWriter.detourClient.close()
 }
 
 // A load holds the state of one call of [pool.run], which sends the scheduled operations with the pool's clients.

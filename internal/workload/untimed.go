@@ -119,6 +119,9 @@ func (l *load) noteOutcome(op *history.Op) {
 	if l.spec.Load.Endpoints == "leader" {
 		l.noteLeaderWrite(op)
 	}
+	if l.spec.Load.IsSpread() && l.canaryWriter.detour.noteLoadWrite(op, int64(l.pacer.stallTime())) {
+		l.canaryWriter.abandonWrite()
+	}
 	l.canaryWriter.schedule.noteLoadWrite(op)
 	l.replicas.noteWrite(op)
 	l.pacer.offerTurn(op, l.spec.Load.Closed)
@@ -131,6 +134,7 @@ func (p *pool) handleNotice(n AuditNotice) {
 	p.isStarved.Store(n.Starved)
 	p.replicas.handleNotice(n)
 	p.canaryWriter.schedule.handleNotice(n)
+	p.canaryWriter.detour.handleNotice(n)
 	hasHitLeader := p.leaders.handleNotice(n)
 
 	switch l := p.runningLoad.Load(); {
