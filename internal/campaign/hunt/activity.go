@@ -85,8 +85,8 @@ func hasLoggedSnapshot(runDir fs.FS) (found bool, err error) {
 
 // activityRows say what a store with a leader went through, what it did not, and how to reach that.
 func (r Report) activityRows() []summary.Row {
-	activity, failovers := r.Activity, r.Failovers
-	if failovers == nil || activity.Clusters == 0 {
+	activity := r.Activity
+	if r.Failovers == nil || activity.Clusters == 0 {
 		return nil
 	}
 
@@ -94,11 +94,6 @@ func (r Report) activityRows() []summary.Row {
 		quantity.Plural(activity.Elections, "election"), quantity.Plural(activity.Crashes, "crash"),
 		activity.WithSnapshot, quantity.Plural(activity.Clusters, "cluster"), activity.WithAllLeaders)
 	rows := []summary.Row{{Label: "Seen", Text: seen}}
-	if mostWereMeasured := 2*failovers.Completed > failovers.Outages; mostWereMeasured {
-		rows = append(rows, summary.Row{IsDetail: true, Text: fmt.Sprintf(
-			"%d of %d outages of the leader ended in a failover, which takes %s",
-			failovers.Completed, failovers.Outages, quantity.Time(int64(failovers.medianTime())))})
-	}
 
 	var missing, remedies []string
 	note := func(isMissing bool, what, remedy string) {

@@ -62,3 +62,55 @@ func TestPassSaysWhatWasNotSeenAndHowToReachIt(t *testing.T) {
 		t.Errorf("nothing is missing, but:\n%s", screen)
 	}
 }
+
+func TestPassBeginsWithItsFailoversAndNamesWhatItHasNotTried(t *testing.T) {
+	failedOver := &FailoverCoverage{Runs: 2, Outages: 15, Completed: 14, Times: []time.Duration{time.Second}}
+	raced := &RaceCoverage{Runs: 6, Bursts: 1, Transfers: 2, Holds: 3, Functions: []string{"a", "b"}, Held: []string{"a"}}
+
+	for _, tt := range []struct {
+		report       Report
+		want, absent []string
+	}{
+		{
+			Report{Runs: 2, Failovers: failedOver, Races: &RaceCoverage{}, Graphs: &GraphCoverage{}},
+			[]string{
+				"PASS no failure found (exit 0)", "Coverage 14 failovers in 15 outages of the leader; a failover takes 1s",
+				"Not tried races, random plans, link graphs",
+			},
+			[]string{"of 155", "Races"},
+		},
+		{
+			Report{Runs: 9, Failovers: failedOver, Races: raced},
+			[]string{
+				"Races 1 with a burst of writes, 2 after failed transfers, 3 with a held function (1 of the leader's 2)",
+				"Others 155 of 155 combinations",
+			},
+			[]string{"Not tried"},
+		},
+		{
+			Report{Runs: 2, Failovers: failedOver, Races: &RaceCoverage{Runs: 1}},
+			[]string{"none with a held function"},
+			nil,
+		},
+		{
+			Report{Runs: 3, Failovers: &FailoverCoverage{Runs: 2, Outages: 4}, Races: &RaceCoverage{}},
+			[]string{"PASS no failure found, but no outage led to a failover", "Coverage no failover in 4 outages"},
+			[]string{"Not tried"},
+		},
+	} {
+		tt.report.Plans = 4
+		tt.report.Cells = 155
+		screen := strings.Join(strings.Fields(screenOf(t, tt.report)), " ")
+
+		for _, want := range tt.want {
+			if !strings.Contains(screen, want) {
+				t.Errorf("want %q in: %s", want, screen)
+			}
+		}
+		for _, absent := range tt.absent {
+			if strings.Contains(screen, absent) {
+				t.Errorf("want no %q in: %s", absent, screen)
+			}
+		}
+	}
+}

@@ -213,6 +213,11 @@ func (h *Hunter) limitTrials(s Session, trials *plan.Trials) (begun *int) {
 // Progress describes the coverage so far. It implements [search.Search].
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
+	if h.failovers != nil {
+		return fmt.Sprintf("%s (+%d running), %s", quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(),
+			quantity.Plural(r.Failovers.Completed, "failover")), 0
+	}
+
 	_, coveredOnCalls, faultsOnCalls := r.Calls.count()
 	coveredGraphs, graphs := r.Graphs.count()
 	triedFunctions, functions := r.Code.count()

@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -87,6 +88,9 @@ func (r Report) coverageSummary() string {
 	text = r.withCodeCoverage(r.withGraphCoverage(text))
 	if r.Cells == 0 {
 		return text
+	}
+	if r.Failovers.numRuns() > 0 {
+		return quantity.Plural(r.Failovers.Completed, "failover") + " so far"
 	}
 	var missed []string
 	for _, m := range r.ClusterStates {

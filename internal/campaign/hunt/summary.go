@@ -20,12 +20,21 @@ func (r Report) Summary() summary.Summary {
 	effort.Coverage = r.withGraphCoverage(r.withCallCoverage(fmt.Sprintf(
 		"%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.UncoveredCells), r.Cells)))
 	effort.Coverage = r.withCodeCoverage(effort.Coverage)
+	var others []summary.Row
+	if r.Failovers.numRuns() > 0 {
+		others = r.otherSearchRows(effort.Coverage)
+		effort.Coverage = r.Failovers.describe()
+	}
+	if r.Failovers.lacksFailover() {
+		effort.Caveat = "no outage led to a failover"
+	}
+
 	states := r.clusterStateRows()
 	if r.Cells == 0 && r.Calls == nil { // link graphs and holds target no cluster state
 		states = nil
 	}
-	rows := slices.Concat(r.activityRows(), r.callRows(), r.Graphs.rows(), r.Code.rows(), states, r.missedCellRows(),
-		r.countRows(), r.unreachedLimitRows(), r.unverifiedRows())
+	rows := slices.Concat(others, r.activityRows(), r.callRows(), r.Graphs.rows(), r.Code.rows(), states,
+		r.missedCellRows(), r.countRows(), r.unreachedLimitRows(), r.unverifiedRows())
 	coverage := summary.Section{Rows: rows, Table: r.coverageTable(), Untried: r.untriedTable()}
 	return r.withCodeStalls(r.withStalls(r.Summarize(effort, coverage)))
 }

@@ -29,6 +29,7 @@ type Effort struct {
 	// SearchTime is in nanoseconds, and excludes the time for reproducing and shrinking failures.
 	SearchTime int64
 	Coverage   string // what was covered, as in "3 of 155 combinations"
+	Caveat     string // why a search without a failure has shown less than it should; may be empty
 }
 
 // A describedFailure is a violation, a failed recovery or an unconfirmed failure in the form that a summary needs.
@@ -105,6 +106,8 @@ func (f Findings) headline(e Effort, failures []describedFailure) string {
 		return "no failure found, but the " + e.Command + " is incomplete"
 	case len(f.InconclusiveRuns) > 0:
 		return "no failure found, but " + quantity.Plural(len(f.InconclusiveRuns), "run") + " could not be judged"
+	case e.Caveat != "":
+		return "no failure found, but " + e.Caveat
 	}
 	return "no failure found"
 }
