@@ -50,8 +50,8 @@ func (l *Lab) QueueFailure(all *Findings, f Failure) error {
 	if known, err := l.recordIfKnown(all, f); known {
 		return err
 	}
-	l.Logf("%s after %s; saved in %s", cmp.Or(f.Kind, "failure"), cmp.Or(f.CrashPoint, quantity.Plural(f.Plans, "plan")),
-		f.Run)
+	l.Logf("%s after %s; saved in %s", nameFailure(f.Kind, f.StuckReplica),
+		cmp.Or(f.CrashPoint, quantity.Plural(f.Plans, "plan")), f.Run)
 	if f.Kind == findingKindOf(run.ReplicasDiffer) {
 		// An ordinary run compares the replicas only at its end, and further load may overwrite the difference.
 		for i, c := range f.Cases {
@@ -91,6 +91,8 @@ func (f Failure) toFailedRecovery() FailedRecovery {
 		Survivable: true,
 		Timeline:   f.Timeline,
 		Story:      f.Story,
+
+		StuckReplica: f.StuckReplica,
 	}
 }
 

@@ -97,6 +97,9 @@ type Finding struct {
 	Brief  string   `json:"brief,omitempty"`  // a shorter form of Why, for a violation of consistency or durability
 	Faults []string `json:"faults,omitempty"` // the faults and actions of the scenario File, each as a YAML mapping
 
+	// StuckReplica is the first replica that stopped following its leader, if that is why the run failed.
+	StuckReplica string `json:"stuck_replica,omitempty"`
+
 	// IsProof is set if the history of Run is not linearizable. That is a violation even if no other run repeats it.
 	IsProof bool `json:"proof,omitempty"`
 
@@ -135,6 +138,8 @@ type FailedRecovery struct {
 	// nodes.
 	Survivable bool `json:"survivable"`
 	Reproduced bool `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
+
+	StuckReplica string `json:"stuck_replica,omitempty"` // see [Finding.StuckReplica]
 
 	// Timeline and Story are those of Run. Older reports lack them.
 	Timeline *Timeline  `json:"timeline,omitempty"`

@@ -37,6 +37,8 @@ type Outcome struct {
 	IsProof bool // see [Finding.IsProof]
 	Story   *run.Story
 
+	StuckReplica string // see [Finding.StuckReplica]
+
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
 	// Excused is set if the store did not recover, but a busy host may be the cause. The outcome is then unknown.
@@ -65,6 +67,8 @@ func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Findin
 		After: int64(searchTime), Plans: plans,
 		IsProof: o.IsProof,
 		Story:   o.Story,
+
+		StuckReplica: o.StuckReplica,
 	}
 }
 
@@ -183,6 +187,22 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 	default:
 		o.Broken = Liveness
 		o.Kind = "node stays behind"
+		o.describeStuckReplica(res)
+	}
+}
+
+// describeStuckReplica leads with the first replica that stopped following its leader, if there is one.
+func (o *Outcome) describeStuckReplica(res run.Result) {
+	if res.Replication == nil {
+		return
+	}
+
+	for _, replica := range res.Replication.Replicas {
+		if replica.Outcome == run.ReplicaStuck {
+			o.StuckReplica = replica.Node
+			o.Why = replica.Node + " " + replica.Why
+			return
+		}
 	}
 }
 

@@ -112,6 +112,14 @@ func (f Findings) headline(e Effort, failures []describedFailure) string {
 	return "no failure found"
 }
 
+// nameFailure returns the printed name of a kind of failure. A stuck replica says more than any kind.
+func nameFailure(kind, stuckReplica string) string {
+	if stuckReplica != "" {
+		return "replica " + stuckReplica + " is stuck"
+	}
+	return cmp.Or(kind, "failure")
+}
+
 // describeFailures returns the violations, then the failed recoveries, and then the unconfirmed failures.
 func (f Findings) describeFailures(unit string) (all []describedFailure) {
 	for _, v := range f.Violations {
@@ -134,7 +142,7 @@ func (f Findings) describeFailures(unit string) (all []describedFailure) {
 
 // describe returns the description of a finding. reproduction holds the rows on what ordinary runs have shown.
 func (f *Finding) describe(label, unit string, reproduction []summary.Row) describedFailure {
-	d := describedFailure{label: label, kind: cmp.Or(f.Kind, "failure"), reason: cmp.Or(f.Brief, f.Why)}
+	d := describedFailure{label: label, kind: nameFailure(f.Kind, f.StuckReplica), reason: cmp.Or(f.Brief, f.Why)}
 	var rows []summary.Row
 	add := func(label, text string) {
 		if text != "" {
@@ -210,7 +218,7 @@ func (r FailedRecovery) describe() describedFailure {
 	}
 	rows = append(rows, summary.Row{Label: "Logs", Text: filepath.Join(r.Run, run.NodesDir)})
 	return describedFailure{
-		label: "Stuck", kind: "the store did not recover", reason: r.Why,
+		label: "Stuck", kind: nameFailure("the store did not recover", r.StuckReplica), reason: r.Why,
 		section: summary.Section{
 			Rows:     append(rows, nextSteps(r.File, r.Run, r.Story)...),
 			Timeline: r.Timeline.ForPage(noRecovery),
