@@ -251,6 +251,16 @@ type Replicated interface {
 	Digests(ctx context.Context, n *Node) ([]Digest, error)
 }
 
+// AsReplicated returns t as a [Replicated] target, if it can hash its state. A target that can do so only with some
+// settings also has the method HashesState() bool.
+func AsReplicated(t Target) (_ Replicated, canHash bool) {
+	if optional, isOptional := t.(interface{ HashesState() bool }); isOptional && !optional.HashesState() {
+		return nil, false
+	}
+	r, canHash := t.(Replicated)
+	return r, canHash
+}
+
 // A LocalReader is a target whose replicas are known not to forward reads. Equal answers then show equal data.
 type LocalReader interface {
 	// ReadsOwnCopy reports whether a replica answers a read from its own copy of the data.

@@ -8,6 +8,8 @@ type Position struct {
 	// Metric names the Prometheus series that holds the position. HTTP is then the node's metrics endpoint by default.
 	Metric string `json:"metric,omitempty"`
 	Unit   string `json:"unit,omitempty"` // what the position counts; "" for entries
+	// Hash names the JSON field of the response that holds a hash of the state at that position.
+	Hash string `json:"hash,omitempty"`
 	// None is set for a node that does not follow the log, such as an arbiter.
 	None bool `json:"none,omitempty"`
 
@@ -20,7 +22,7 @@ func (p Position) HasProbe() bool { return p.Asked() || p.Metric != "" }
 
 // IsZero reports whether the scenario sets nothing of p.
 func (p Position) IsZero() bool {
-	describesValue := p.Field+p.Match+p.Unit != ""
+	describesValue := p.Field+p.Match+p.Unit+p.Hash != ""
 	return !p.HasProbe() && !describesValue && !p.None && p.Delay+p.MaxPause == 0
 }
 

@@ -13,7 +13,7 @@ import (
 // replicas returns the serving nodes that can report a digest, which is a hash of their state.
 func (s *session) replicas() []*cluster.Node {
 	return slices.DeleteFunc(slices.Clone(s.cluster.Nodes()), func(n *cluster.Node) bool {
-		_, ok := n.Target().(cluster.Replicated)
+		_, ok := cluster.AsReplicated(n.Target())
 		return !ok
 	})
 }

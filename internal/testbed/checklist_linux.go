@@ -97,7 +97,7 @@ func nodesWithStateHash(ctx context.Context, c *cluster.Cluster) (nodes []string
 	defer cancel()
 
 	for _, n := range c.Nodes() {
-		store, ok := n.Target().(cluster.Replicated)
+		store, ok := cluster.AsReplicated(n.Target())
 		if !ok {
 			continue
 		}

@@ -99,7 +99,7 @@ func describePosition(p plan.Position) string {
 	if p.None {
 		return "none"
 	}
-	return joinNonEmpty(", ", describeQuery(p.Question), withLabel("metric ", p.Metric),
+	return joinNonEmpty(", ", describeQuery(p.Question), withLabel("metric ", p.Metric), withLabel("hash ", p.Hash),
 		labelIfNonZero("delay ", p.Delay, quantity.Duration), labelIfNonZero("max pause ", p.MaxPause, quantity.Duration))
 }
 

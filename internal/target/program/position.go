@@ -29,6 +29,10 @@ func checkPosition(p plan.Position) []kind.SettingError {
 		return reject("metric", "a metric needs neither field nor match", "remove them")
 	case p.Unit != "" && !p.HasProbe():
 		return reject("unit", "position has a unit, but no probe", "add http, metric or command")
+	case p.Hash != "" && p.Field == "":
+		return reject("hash", "the hash must be in the same JSON response as the position", "add field, with http or command")
+	case p.Hash != "" && p.Hash == p.Field:
+		return reject("hash", "the position cannot be its own hash", "name the field that holds a hash of the state")
 	case p.Field != "" && !p.Asked():
 		return reject("field", "position has no response that could hold the field", "add http or command")
 	}

@@ -53,19 +53,51 @@ func (t *Target) positionPollerOf(n *cluster.Node) *positionPoller {
 func (t *Target) declaredPositionQuery(n *cluster.Node) positionQuery {
 	probe := t.spec.Position
 	return func(ctx context.Context) (uint64, cluster.Replication, error) {
-		var result probeResult
-		if probe.Command != nil {
-			result = runProbeCommand(ctx, n, positionProbe, probe.Question)
-		} else {
-			_, result.out, result.err = t.httpProbe(ctx, n, probe.Question, true)
-		}
-		if result.err != nil && !isStandbyResponse(result.err) {
-			return 0, cluster.Replication{}, result.err
+		response, err := t.runPositionProbe(ctx, n)
+		if err != nil {
+			return 0, cluster.Replication{}, err
 		}
 
-		position, err := extractPosition(result.out, probe)
+		position, err := extractPosition(response, probe)
 		return position, cluster.Replication{Known: true, Unit: probe.Unit}, err
 	}
+}
+
+func (t *Target) runPositionProbe(ctx context.Context, n *cluster.Node) (response []byte, _ error) {
+	probe := t.spec.Position.Question
+	var result probeResult
+	if probe.Command != nil {
+		result = runProbeCommand(ctx, n, positionProbe, probe)
+	} else {
+		_, result.out, result.err = t.httpProbe(ctx, n, probe, true)
+	}
+
+	if isStandbyResponse(result.err) {
+		return result.out, nil
+	}
+	return result.out, result.err
+}
+
+// HashesState tells [cluster.AsReplicated] whether the scenario names a hash.
+func (t *Target) HashesState() bool { return t.spec.Position.Hash != "" }
+
+// Digests implements [cluster.Replicated].
+func (t *Target) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
+	digest, err := readStableDigest(func() (cluster.Digest, error) {
+		response, err := t.runPositionProbe(ctx, n)
+		if err != nil {
+			return cluster.Digest{}, err
+		}
+		return extractDigest(response, t.spec.Position)
+	})
+	if err == nil {
+		err = firstProgramOf(n).hashes.check(digest)
+	}
+
+	if err != nil {
+		return nil, err
+	}
+	return []cluster.Digest{digest}, nil
 }
 
 func (t *Target) protocolPositionQuery(n *cluster.Node, role string) positionQuery {

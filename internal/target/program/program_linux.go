@@ -43,6 +43,7 @@ type Target struct {
 	overrides        nodeOverrides
 	hasRoles         atomic.Bool
 	followersAnswer  atomic.Bool // see [answersAsFollower]
+	hashes           hashHistory // of the replica set, if this is its first target
 	upstreams        sync.Map    // for each Redis node, the node that it last replicated; a primary names itself
 	prober           prober
 

@@ -122,7 +122,7 @@ func CheckFailover(t *testing.T, c *cluster.Cluster) {
 	if res, err := checker.Check(ctx, ops, checker.Options{}); res.Verdict != checker.OK || res.Counts.Reads == 0 {
 		t.Errorf("history: %s, %v, %+v", res.Verdict, err, res)
 	}
-	r, ok := c.Target().(cluster.Replicated)
+	r, ok := cluster.AsReplicated(c.Target())
 	for i := 1; ok && i < len(c.Nodes()); {
 		a, err1 := r.Digests(ctx, c.Nodes()[0])
 		b, err2 := r.Digests(ctx, c.Nodes()[i])

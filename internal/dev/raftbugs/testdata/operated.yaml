@@ -1,7 +1,8 @@
-# The service on hashicorp/raft, with the commands of an operator. It needs curl.
+# The service on hashicorp/raft, with a hash of its state and the commands of an operator. It needs curl.
 extends: ./scenario.yaml
 name: raftbugs-operated
 target:
+  position: {hash: hash}
   env: {RAFT_APPENDS_TIME_OUT: "true"}
   actions:
     leader.move: curl -fsS -m 3 -X POST http://{ip}:8080/leader/{node.name}
