@@ -77,9 +77,29 @@ func readImage(fd int, off, end int64) (beforeImage, error) {
 			end = min(hole, end)
 		}
 	}
-	m := beforeImage{off, end, make([]byte, end-off)}
-	_, err := readFull(fd, m.data, off)
+	m := beforeImage{off, end, newImageBuffer(end - off)}
+	n, err := readFull(fd, m.data, off)
+	clear(m.data[n:])
 	return m, err
+}
+
+// blockBuffers recycles the images of single blocks. A B-tree overwrites several for each commit, and the garbage
+// collection of their images took a tenth of the server's CPU time.
+var blockBuffers = sync.Pool{New: func() any { return new([blockSize]byte) }}
+
+// newImageBuffer returns a buffer that may hold old data.
+func newImageBuffer(size int64) []byte {
+	if size == blockSize {
+		return blockBuffers.Get().(*[blockSize]byte)[:]
+	}
+	return make([]byte, size)
+}
+
+// release allows the reuse of the image's data.
+func (i beforeImage) release() {
+	if len(i.data) == blockSize {
+		blockBuffers.Put((*[blockSize]byte)(i.data))
+	}
 }
 
 // A writeRecord records the latest write to a file, so that a power loss can tear it.
@@ -218,6 +238,7 @@ func (j *journal) dropGenerations(u *dirtyFile, n int) (freed int64) {
 	for _, g := range u.generations[:n] {
 		for _, m := range g.beforeImages {
 			freed += int64(len(m.data))
+			m.release()
 		}
 		if u.lastWrite != nil && u.lastWrite.gen == g {
 			u.lastWrite = nil

@@ -26,7 +26,7 @@ func (s *Server) syncOrSimulate(dirty bool, fsync func() syscall.Errno) syscall.
 		return fsync()
 	}
 	if dirty {
-		s.conn.ensureIdleListener()
+		// Other requests wait meanwhile. A second listener would cost more CPU time than this sleep lasts.
 		left := unix.NsecToTimespec(int64(simulatedFsyncLatency))
 		for errors.Is(unix.Nanosleep(&left, &left), unix.EINTR) {
 		}
