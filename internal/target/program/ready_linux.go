@@ -37,7 +37,7 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 	if t.sql != nil && n.Serves() && q.TCP == 0 {
 		a.Request = "log in at " + n.Addr(t.spec.Port)
 		a.Err = t.sqlReady(ctx, n, fresh)
-	} else if t.spec.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.isProbedOverTLS(n)) {
+	} else if t.spec.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.isClientPortProbed(n)) {
 		connect("client port", t.spec.Port)
 	}
 	var response []byte
@@ -84,6 +84,13 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 		t.prober.recordReport(n, a)
 	}
 	return a.Err
+}
+
+// isClientPortProbed reports whether the query for a node's role uses its client port, and so shows that it is open.
+func (t *Target) isClientPortProbed(n *cluster.Node) bool {
+	port, _, err := parsePortPath(t.spec.Leader.HTTP)
+	asksOverHTTP := err == nil && port == t.spec.Port && n.Serves() && t.spec.Leaders != cluster.NoLeader
+	return (asksOverHTTP && t.hasRoles.Load()) || t.isProbedOverTLS(n)
 }
 
 // checkResponse returns an error if a response lacks the JSON field q.Field or does not match the regular expression
