@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"sync"
+	"time"
 
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/undo"
@@ -79,6 +80,16 @@ func (c *Cluster) raisePriority() {
 	if err := c.runCgroup.SetCPUShares(max(nodesWeight, len(c.allNodes)) * cgroup.DefaultShares); err != nil {
 		c.setMechanism("cpu weight", err.Error())
 	}
+}
+
+// SampleInterval returns the time between two samples that an ordinary run takes at the given interval. Parallel
+// clusters measure no latency, and leave more CPU time to their nodes.
+func (c *Cluster) SampleInterval(ordinary time.Duration) time.Duration {
+	const parallelFactor = 3
+	if c != nil && c.cfg.Parallel {
+		return parallelFactor * ordinary
+	}
+	return ordinary
 }
 
 // IsParallel reports whether other clusters share this cluster's CPUs; see [Config.Parallel].

@@ -54,6 +54,7 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 		disk.ReachChecker
 	}{b, trigger.New(b), disk.ReachChecker{Bench: b}}
 	n := nemesis.New(ctx, env, bed.Clock, bed.Seed, bed.Emit, cpu.BenchOf(b).RecordUsage, watch)
+	n.WatchInterval = bed.Cluster.SampleInterval(fault.WatchInterval)
 	bed.Cluster.SetRestartHooks(cluster.RestartHooks{Faulted: n.Faulted, Restarted: b.RunStartHooks})
 	return n, nil
 }

@@ -190,6 +190,9 @@ func (s *session) newHostMonitor() (*telemetry.HostMonitor, error) {
 		return nil, err
 	}
 	host.Probe = s.diskProbe
+	if s.Lean { // Each cluster of a search reads all threads of its own, and judges only stalls of several seconds.
+		host.MinInterval = 2 * time.Second
+	}
 	host.TestbedCPUTime = s.testbedCPU
 	host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed) // nil if the nodes are not pinned to CPUs
 	return host, nil

@@ -21,7 +21,7 @@ const minNoiseInterval = 500 * time.Millisecond
 func (h *HostMonitor) MeasureIntervals(
 	ctx context.Context, c clock.Clock, total time.Duration, own func() OwnProcesses,
 ) ([]run.HostCPUInterval, error) {
-	tick := beat.New(max(minNoiseInterval, total/500), 0)
+	tick := beat.New(max(minNoiseInterval, h.MinInterval, total/500), 0)
 	defer tick.Stop()
 	start, err := h.readEdge(own)
 	if err != nil {

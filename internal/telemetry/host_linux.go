@@ -22,6 +22,8 @@ type HostMonitor struct {
 	// TestbedCPUs are the CPUs to which brownout itself is pinned. It is nil if brownout shares all CPUs with the
 	// nodes.
 	TestbedCPUs []int
+	// MinInterval optionally lengthens the intervals of [HostMonitor.MeasureIntervals].
+	MinInterval time.Duration
 
 	ownCPUTime   func() time.Duration
 	quotas       []cgroup.AncestorQuota

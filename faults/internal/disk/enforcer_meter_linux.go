@@ -69,7 +69,7 @@ func (m *enforcerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	errs := make([]error, len(m.nodes))
 	var reading sync.WaitGroup
 	for i, n := range m.nodes {
-		if s.isDelay() {
+		if measuresLatency := !m.b.Cluster.IsParallel(); s.isDelay() && measuresLatency {
 			reading.Go(func() { queueSampler{n, s.Op, len(m.nodes)}.sample(ctx, &m.evidence[i].Queue) })
 		}
 		reading.Go(func() {

@@ -55,6 +55,9 @@ type environment interface {
 // mu guards providerChoices and the fields below it, and the fields of each faultRun that are marked as guarded. emitMu
 // only serializes the calls of onEvent.
 type Nemesis struct {
+	// WatchInterval is the time between two checks that a fault is still in place. 0 means [fault.WatchInterval].
+	WatchInterval time.Duration
+
 	env      environment
 	clock    clock.Clock
 	timeline *clock.Line // converts the times of the scenario's plan to times of clock

@@ -33,7 +33,7 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for revertedChecks := 0; fault.Sleep(ctx, fault.WatchInterval); {
+		for revertedChecks := 0; fault.Sleep(ctx, cmp.Or(n.WatchInterval, fault.WatchInterval)); {
 			params := l.Params
 			if c != nil {
 				var ok bool

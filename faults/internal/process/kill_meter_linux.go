@@ -51,7 +51,7 @@ func newTermMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	const minGap = 10 * liveness.DefaultSampleInterval
-	interval := liveness.DefaultSampleInterval
+	interval := m.B.Cluster.SampleInterval(liveness.DefaultSampleInterval)
 	if fault.IsFastMode(ctx) { // a run that is optimized for speed does not need the exact length of the outage
 		interval = minGap
 	}

@@ -64,9 +64,10 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 }
 
 func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	interval := min(max(m.Length/50, time.Millisecond), 5*time.Millisecond)
+	maxInterval := m.bench.Cluster.SampleInterval(5 * time.Millisecond)
+	interval := min(max(m.Length/50, time.Millisecond), maxInterval)
 	if m.Length == 0 {
-		interval = 5 * time.Millisecond
+		interval = maxInterval
 	}
 	m.QuickBaseline = fault.IsOnRequest(ctx) && !m.realGC
 	if err := m.Start(ctx, m.bench.Bench, m.nodes, interval, max(m.Length/4, 2*interval)); err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -239,6 +240,10 @@ func (s *faultSearch) execute(ctx context.Context, o *console.Output, find func(
 		return &console.UsageError{Err: err}
 	}
 	defer lock.Close()
+
+	// A search keeps little, but judges one run after another. The CPU time is worth more than that memory.
+	defer debug.SetGCPercent(debug.SetGCPercent(300))
+
 	s.series.Dir = s.Dir
 	s.series.Logf = func(format string, a ...any) {
 		fmt.Fprintln(o.WrappedErrOut(), run.FirstLine(fmt.Sprintf(format, a...)))
