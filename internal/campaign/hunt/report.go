@@ -90,7 +90,7 @@ func (r Report) coverageSummary() string {
 		return text
 	}
 	if r.Failovers.numRuns() > 0 {
-		return quantity.Plural(r.Failovers.Completed, "failover") + " so far"
+		return quantity.Plural(r.Failovers.Completed, "failover")
 	}
 	var missed []string
 	for _, m := range r.ClusterStates {

@@ -187,23 +187,25 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 	default:
 		o.Broken = Liveness
 		o.Kind = "node stays behind"
-		o.describeStuckReplica(res)
+		if stuck, isStuck := findStuckReplica(events); isStuck {
+			o.StuckReplica = stuck.Node
+			o.Why = stuck.Node + " " + stuck.State
+		}
 	}
 }
 
-// describeStuckReplica leads with the first replica that stopped following its leader, if there is one.
-func (o *Outcome) describeStuckReplica(res run.Result) {
-	if res.Replication == nil {
-		return
-	}
-
-	for _, replica := range res.Replication.Replicas {
-		if replica.Outcome == run.ReplicaStuck {
-			o.StuckReplica = replica.Node
-			o.Why = replica.Node + " " + replica.Why
-			return
+// findStuckReplica returns the first replica that had stopped following its leader at the end of a run.
+func findStuckReplica(events []run.Event) (_ run.FailedNode, isStuck bool) {
+	for _, e := range events {
+		if !isStoreFailure(e) {
+			continue
+		}
+		d, err := run.Unpack[run.FailureData](e)
+		if err == nil && d.Stage == run.StageCatchUp && !d.StillCatchingUp && len(d.Nodes) > 0 {
+			return d.Nodes[0], true
 		}
 	}
+	return run.FailedNode{}, false
 }
 
 // classifyRunWithoutFailure fills in the outcome of a run that passed or was inconclusive. It decides whether the run
@@ -234,6 +236,8 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
 		hasBegun := StartedTrials(events) != nil || firstEventTime(events, run.FaultFired) != AtEnd
 		o.Excused = !disturbed && hasBegun
+		stuck, _ := findStuckReplica(events)
+		o.StuckReplica = stuck.Node
 		if excusedHang {
 			o.At = res.Progress.Start
 		}

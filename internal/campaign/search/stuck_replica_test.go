@@ -8,16 +8,29 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFailureNamesItsStuckReplicaFirst(t *testing.T) {
-	replica := func(node string, outcome run.ReplicaOutcome, why string) run.ReplicaLag {
-		return run.ReplicaLag{ReplicaCatchUp: run.ReplicaCatchUp{Node: node, Outcome: outcome, Why: why}}
+func catchUpFailure(isStillCatchingUp bool) []run.Event {
+	failure := run.FailureData{
+		Stage:           run.StageCatchUp,
+		StillCatchingUp: isStillCatchingUp,
+		Nodes:           []run.FailedNode{{Node: "n2", State: "stays at 7"}},
 	}
+	return []run.Event{{Type: run.FaultFired}, {Type: run.StoreFailed, Data: run.Pack(failure)}}
+}
+
+func TestReplicaIsNamedOnlyIfItHasStopped(t *testing.T) {
+	for _, verdict := range []run.Verdict{run.Fail, run.Inconclusive} {
+		res := run.Result{Verdict: verdict, Reason: run.NotRecovered}
+		stuck, slow := Case{}.OutcomeOf(res, catchUpFailure(false)), Case{}.OutcomeOf(res, catchUpFailure(true))
+
+		if stuck.StuckReplica != "n2" || slow.StuckReplica != "" || stuck.Excused != (verdict == run.Inconclusive) {
+			t.Errorf("%s: a stuck replica gives %+v, and a slow one %+v", verdict, stuck, slow)
+		}
+	}
+}
+
+func TestFailureNamesItsStuckReplicaFirst(t *testing.T) {
 	res := run.Result{Verdict: run.Fail, Reason: run.NotRecovered, Why: "the store did not recover within 5s"}
-	res.Replication = &run.Replication{Replicas: []run.ReplicaLag{
-		replica("n1", run.ReplicaCaughtUp, ""),
-		replica("n2", run.ReplicaStuck, "stays at 7"),
-	}}
-	found := Case{}.OutcomeOf(res, []run.Event{{Type: run.StoreFailed}}).Finding("run-1", 0, 1)
+	found := Case{}.OutcomeOf(res, catchUpFailure(false)).Finding("run-1", 0, 1)
 
 	for _, all := range []Findings{
 		{Violations: []Finding{found}},
