@@ -7,7 +7,7 @@ import (
 )
 
 // A canaryDetour routes the canaries around a leader that has been replaced, but still claims to lead. The first
-// writes of its successor are the most likely to be lost, and a load that uses all nodes finds that successor first.
+// writes of its successor are the most likely to be lost, and the load's many clients find that successor first.
 // The zero value is ready for concurrent use.
 type canaryDetour struct {
 	mu           sync.Mutex
@@ -45,13 +45,13 @@ func (d *canaryDetour) noteAcknowledgedCanary() {
 }
 
 // noteLoadWrite begins a detour through the node of an acknowledged write, if that write has overtaken a canary by at
-// least minLead ns. It reports whether it did.
+// least minLead ns. It reports whether it did. An outage has at most one detour.
 func (d *canaryDetour) noteLoadWrite(write *history.Op, minLead int64) (hasBegun bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
 	hasOvertaken := d.isWaiting && write.Call >= d.waitingSince+minLead
-	if !d.isOutage || !hasOvertaken || write.Node == "" {
+	if !d.isOutage || !hasOvertaken || d.node != "" || write.Node == "" {
 		return false
 	}
 	d.node = write.Node

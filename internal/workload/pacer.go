@@ -286,6 +286,15 @@ func (p *pacer) suspendIfStalled() bool {
 	return true
 }
 
+// suspend gives every request its turn at once, until the store acknowledges the next write of the load.
+func (p *pacer) suspend() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.isSuspended = true
+	wake(p.suspended)
+}
+
 func (p *pacer) isPacing() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -119,8 +119,11 @@ func (l *load) noteOutcome(op *history.Op) {
 	if l.spec.Load.Endpoints == "leader" {
 		l.noteLeaderWrite(op)
 	}
-	if l.spec.Load.IsSpread() && l.canaryWriter.detour.noteLoadWrite(op, int64(l.pacer.stallTime())) {
+	canChooseNode := l.spec.Load.Endpoints != RouteByClient
+	if canChooseNode && l.canaryWriter.detour.noteLoadWrite(op, int64(l.pacer.stallTime())) {
 		l.canaryWriter.abandonWrite()
+		l.pacer.suspend() // The requests that wait for the old leader leave no gap.
+		wake(l.canaryWriter.schedule.due)
 	}
 	l.canaryWriter.schedule.noteLoadWrite(op)
 	l.replicas.noteWrite(op)
