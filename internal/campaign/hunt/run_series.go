@@ -9,8 +9,8 @@ import (
 	"brownout/internal/campaign/search"
 )
 
-// A runSeries makes the runs of one part of a hunt: its failovers, races, calls, link graphs or functions. They have their
-// own numbers, so they do not change the plans of the hunt's other runs.
+// A runSeries makes the runs of one part of a hunt: its failovers, races, calls, link graphs or functions. They have
+// their own numbers, so they do not change the plans of the hunt's other runs.
 type runSeries struct {
 	*Hunter
 	name    string // begins the names of the runs

@@ -44,11 +44,18 @@ var realBugs = []bug{
 		harm:        "burst",
 		isReal:      true,
 		edits: []edit{
+			{"raft.go", "installSnapshot", "// Create a new snapshot", ignoreOldSnapshot + "\n$0"},
 			{"raft.go", "installSnapshot", "r.setLastSnapshot(req.LastLogIndex, req.LastLogTerm)", "$0\n" + dropStaleLog},
 			{"api.go", "NewRaft", "// Scan through the log", dropStaleLog + "\nlastLog.Index, _ = r.getLastLog()\n$0"},
 		},
 	},
 }
+
+// ignoreOldSnapshot keeps a delayed snapshot from replacing a newer one, whose log may have been discarded.
+const ignoreOldSnapshot = `if !$BUG && req.LastLogIndex <= r.getLastApplied() {
+	resp.Success = true
+	return
+}`
 
 // dropStaleLog discards a log that begins before the latest snapshot, unless it has that snapshot's last entry.
 const dropStaleLog = `{

@@ -44,8 +44,9 @@ func (h *hashicorpReplica) transferTo(name string) error {
 
 // noteBlockedWrite records a write that is refused for a transfer which has long ended.
 func (h *hashicorpReplica) noteBlockedWrite(err error) {
-	sinceTransfer := time.Duration(hostTime() - h.lastTransfer.Load())
-	if errors.Is(err, raft.ErrLeadershipTransferInProgress) && h.lastTransfer.Load() > 0 && sinceTransfer > maxTransferTime {
+	endedAt := h.lastTransfer.Load()
+	hasLongEnded := endedAt > 0 && time.Duration(hostTime()-endedAt) > maxTransferTime
+	if errors.Is(err, raft.ErrLeadershipTransferInProgress) && hasLongEnded {
 		recordStuck("transfer")
 	}
 }

@@ -32,7 +32,9 @@ func (t hashicorpTransport) SetHeartbeatHandler(handler func(raft.RPC)) {
 }
 
 // AppendEntriesPipeline makes the leader wait for the reply to each append.
-func (t hashicorpTransport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+func (t hashicorpTransport) AppendEntriesPipeline(
+	id raft.ServerID, to raft.ServerAddress,
+) (raft.AppendPipeline, error) {
 	if !planted("raft-612") {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
