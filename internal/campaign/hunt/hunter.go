@@ -24,7 +24,7 @@ type Hunter struct {
 	Report           Report   // report of the hunt to resume; zero for a new hunt
 
 	failovers       *failoverSearch // nil unless the target has a leader; see [Hunter.UseFailovers]
-	races           *raceSearch     // nil if failovers is nil
+	races           *raceSearch     // nil unless the failover plans can include a race
 	calls           *callSearch     // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
 	graphSearch     *graphSearch    // nil unless the hunt injects link graphs; see [Hunter.UseGraphs]
 	code            *codeSearch     // nil unless the hunt holds functions; see [Hunter.UseCode]

@@ -17,6 +17,7 @@ type raceSearch struct {
 	planner *failoverPlanner
 
 	isLearning   bool
+	learningRuns int // of this invocation
 	holdsStarted int // including those of earlier invocations
 }
 
@@ -30,8 +31,8 @@ type RaceCoverage struct {
 	Holds     int `json:"holds"`
 	Transfers int `json:"transfers"`
 
-	// Functions run only on the leader, and are held in this order. The list is nil until a run has sampled the stacks.
-	Functions []string `json:"functions,omitzero"`
+	// Functions run only on the leader, and are held in this order.
+	Functions []string `json:"functions,omitempty"`
 	// Held lists those of them in which a call was seen to wait.
 	Held []string `json:"held,omitempty"`
 	// NextHold counts the holds of all runs that have ended, so that a resumed hunt continues with the next function.
@@ -65,7 +66,12 @@ func union(a, b []string) []string {
 	return slices.Concat(a, slices.DeleteFunc(slices.Clone(b), func(name string) bool { return slices.Contains(a, name) }))
 }
 
+// newRaceSearch returns nil if the hunt may inject no race.
 func (h *Hunter) newRaceSearch(planner failoverPlanner) *raceSearch {
+	if !slices.ContainsFunc(raceRotation, planner.supportsRace) {
+		return nil
+	}
+
 	h.Report.Races = cmp.Or(h.Report.Races, &RaceCoverage{})
 	return &raceSearch{
 		runSeries:    h.newRunSeries("races", &h.Report.Races.Runs),
@@ -81,7 +87,8 @@ func (r *raceSearch) next(int) *search.Job {
 	}
 
 	functions := r.Report.Races.Functions
-	if functions == nil && !r.isLearning && r.planner.supportsRace(holdRace) {
+	mayLearn := !r.isLearning && r.learningRuns < maxLearningRuns && r.planner.supportsRace(holdRace)
+	if len(functions) == 0 && mayLearn {
 		return r.newLearningJob()
 	}
 
@@ -158,15 +165,14 @@ func (r *raceSearch) newLearningJob() *search.Job {
 		return nil
 	}
 	r.isLearning = true
+	r.learningRuns++
 
 	var programs nodePrograms
 	s := NewSession(r.Like, []Plan{r.planner.sampling()})
 	job := r.newSessionJob(s, func(round search.Round, o search.RunResult) (bool, error) {
 		r.isLearning = false
-		if o.HasVerdict() {
-			samples, _ := readStackSamples(round.Dir) // Without stacks, the summary says that no function was held.
-			r.Report.Races.Functions = leaderFunctions(samples, o.Events, r.planner.replicas, programs.holdableName)
-		}
+		samples, _ := readStackSamples(round.Dir) // Without stacks, the summary says that no function was held.
+		r.Report.Races.Functions = leaderFunctions(samples, o.Events, r.planner.replicas, programs.holdableName)
 		return o.HasVerdict(), r.recordRun(s, round, o)
 	})
 	job.RecordStacks = true
@@ -184,7 +190,7 @@ func leaderFunctions(
 		delete(ofLeader, name)
 	}
 
-	names := []string{}
+	var names []string
 	for f := range ofLeader.ranked() {
 		if isPromising := f.weight() == 1; !isPromising || len(names) == maxLeaderFunctions {
 			continue

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -179,5 +180,33 @@ func TestShardsAddTheirRaces(t *testing.T) {
 
 	if got := a.plus(b); !reflect.DeepEqual(got, want) || a.plus(nil) != a {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestHuntWithoutStacksGivesUpOnHoldsButKeepsItsOtherRaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var samplingRuns atomic.Int32
+		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
+			if r.RecordStacks {
+				samplingRuns.Add(1)
+			}
+			return cleanResult, []run.Event{{Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified}}, nil
+		}), t.TempDir())
+		h.Report.Failovers = &FailoverCoverage{Outages: 1, Completed: 1, Times: []time.Duration{time.Second}}
+		h.UseFailovers()
+
+		r, err := h.Run(t.Context())
+		if err != nil || samplingRuns.Load() != maxLearningRuns || r.Races.Holds > 0 || r.Races.Bursts == 0 {
+			t.Errorf("%d runs sampled the stacks: %+v, %v", samplingRuns.Load(), r.Races, err)
+		}
+	})
+}
+
+func TestHuntThatMayCutNoLinkListsNoRaces(t *testing.T) {
+	h := &Hunter{Generator: NewGenerator(1, threeNodes, func(f search.Fault) bool { return f.Kind != plan.Partition })}
+	h.UseFailovers()
+
+	if h.Report.Failovers == nil || h.Report.Races != nil {
+		t.Errorf("failovers: %+v, races: %+v", h.Report.Failovers, h.Report.Races)
 	}
 }

@@ -52,7 +52,7 @@ type Report struct {
 	Graphs *GraphCoverage `json:"graphs,omitempty"`
 	// Failovers is nil unless the hunt injects failover plans; see [Hunter.UseFailovers].
 	Failovers *FailoverCoverage `json:"failovers,omitempty"`
-	// Races is nil if Failovers is, and in the reports of older versions.
+	// Races is nil unless the hunt runs races; see [Hunter.UseFailovers].
 	Races    *RaceCoverage `json:"races,omitempty"`
 	Activity Activity      `json:"activity,omitzero"`
 	// Code is nil unless the hunt holds functions; see [Hunter.UseCode].

@@ -34,6 +34,9 @@ func (s *faultSearch) maySelectFault(f search.Fault) bool {
 	if f.ChangesLoad() {
 		return s.isValidEntry(f)
 	}
+	if needsStacks := f.Kind == plan.CodeDelay; needsStacks && s.noStacks {
+		return false
+	}
 	return (len(s.faultFilter) == 0 || filterSelects(s.faultFilter, f.Kind)) && s.supportsFault(f)
 }
 

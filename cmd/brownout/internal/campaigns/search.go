@@ -85,6 +85,7 @@ type faultSearch struct {
 	series       runner.Series
 	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 	faultFilter  []string               // the value of --fault
+	noStacks     bool                   // the value of --no-stacks
 	validEntries map[search.Fault]bool  // see [faultSearch.isValidEntry]
 }
 
@@ -130,6 +131,7 @@ func newFaultSearch(
 	s := &faultSearch{
 		baseScenario: base, plan: p, source: source, faultFilter: opt.faults,
 		hostSupports: func(string) bool { return true },
+		noStacks:     opt.NoStacks,
 		validEntries: map[search.Fault]bool{},
 		Lab: search.Lab{
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
