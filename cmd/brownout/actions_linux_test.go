@@ -58,3 +58,45 @@ timeline:
 		t.Errorf("consistency: %s %s", c.Verdict, c.Why)
 	}
 }
+
+// A node that was removed without knowing it could win an election with the vote of a wiped node.
+func TestLiveNoNodeIsWipedWhileAnotherRemovalIsInDoubt(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	dir, file := writeScenario(t, `version: 1
+name: removal-in-doubt
+target:
+  kind: exec
+  nodes: 4
+  leaders: none
+  port: 8000
+  command: serve-http {ip}:8000
+  client: [sh, -c, 'while read l; do echo ''{"outcome":"ok"}''; done']
+  actions:
+    member.add: "true"
+    member.remove: {command: "test {node.name} != n2", verify: "true"}
+workload: {mix: {get: 100%}, load: {rate: 20/s, clients: 1}}
+timeline:
+  baseline: 100ms
+  actions:
+    - {at: 0s, member.remove: {on: n1}}
+    - {at: 0s, member.add: {on: n1}}
+    - {at: 0s, member.remove: {on: n2}}
+    - {at: 0s, member.remove: {on: n3}}
+    - {at: 0s, member.add: {on: n3}}
+  recovery: 100ms
+`)
+
+	stdout, stderr, _ := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json", "--no-stacks")
+	var res run.Result
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil || len(res.Actions) != 5 {
+		t.Fatalf("stdout is not a result with 5 actions: %v\n%s\n%s", err, stdout, stderr)
+	}
+
+	if before := res.Actions[1]; before.Verified != run.EffectVerified {
+		t.Errorf("without a doubt, n1 was not added: %s", before.Why)
+	}
+	if after := res.Actions[4]; !strings.Contains(after.Why, "change of n2 is unknown, so the data of n3 are kept") {
+		t.Errorf("with a doubt about n2, the addition of n3 says: %s", after.Why)
+	}
+}

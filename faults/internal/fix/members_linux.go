@@ -84,7 +84,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 	ctx, cancel := withNodeTimeout(ctx, f)
 	defer cancel()
 	n := nodes[0]
-	b.Cluster.Reconcile(ctx)
+	inDoubt := b.Cluster.Reconcile(ctx)
 	was := n.Membership()
 	switch was {
 	case cluster.Member, cluster.Down:
@@ -92,6 +92,9 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 	case cluster.Joining, cluster.Leaving: // the store may still rely on this node's data
 		return nil, fmt.Errorf("the outcome of an earlier change of %s is unknown, so its data are kept", n.Name())
 	case cluster.Removed:
+		if err := checkWipeIsSafe(b, n, inDoubt); err != nil {
+			return nil, err
+		}
 		if err := wipeData(ctx, n); err != nil {
 			return nil, fmt.Errorf("wipe %s: %w", n.Name(), err)
 		}
@@ -130,6 +133,18 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 		return nil, err
 	}
 	return verifiedMembership(b, members, n.Name()+" joined"+caughtUpSuffix(ctx, n))
+}
+
+// checkWipeIsSafe returns an error if one of the nodes whose membership is in doubt belongs to n's replica set. Such a
+// node may have been removed without knowing it. It then still counts n as a voter, and wins with the vote of an empty
+// n, although it lacks acknowledged writes.
+func checkWipeIsSafe(b *fault.Bench, n *cluster.Node, inDoubt []string) error {
+	for _, name := range inDoubt {
+		if other, err := b.Node(name); err == nil && other.Set() == n.Set() {
+			return fmt.Errorf("the outcome of an earlier change of %s is unknown, so the data of %s are kept", name, n.Name())
+		}
+	}
+	return nil
 }
 
 // wipeData stops a removed node and deletes its data.
