@@ -154,6 +154,7 @@ func TestInvalidUnknownErrorsAreRejected(t *testing.T) {
 		"{redis: {unknown: -TRYAGAIN}}":        "remove the -",
 		`{redis: {unknown: "MOVED|TRYAGAIN"}}`: "write [MOVED, TRYAGAIN]",
 		"{redis: {rejected: [BUSY]}}":          "list exceptions in unknown",
+
 		"redis\n  groups:\n    a: {nodes: 1}\n    b: {client: {redis: {unknown: MOVED}}}": "replicas differ in client",
 	} {
 		text = clientScenario + "  client: " + text
