@@ -3,7 +3,7 @@
 // The first node starts with -bootstrap, and the others with -join. Every node accepts GET and PUT on /kv/KEY.
 // The service has no authentication, so run it only on a private network.
 //
-// It has the open bugs of hashicorp/raft 1.8.0, which brownout hunt finds. A deposed leader can lose acknowledged
+// It has the open bugs of hashicorp/raft 1.8.0, which a hunt can report. A deposed leader can lose acknowledged
 // writes (issue 695), unless the transport's SetHeartbeatHandler does nothing. It can also install a snapshot again and
 // again (issue 697).
 package main
