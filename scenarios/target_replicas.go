@@ -262,7 +262,7 @@ func positionSpec(position func() *plan.Position) *spec.Spec {
 		spec.Optional("unit", spec.LazyText("what the probe's position counts, for the result (default entries)",
 			"bytes", func() *string { return &position().Unit })),
 		spec.Optional("hash", spec.LazyText("the JSON field of the same response that holds a hash of the state at that "+
-			"position. Replicas with different hashes at one position are a violation, so read both under one lock",
+			"position. Replicas that keep different hashes at one position are a violation. Read both under one lock",
 			"state_hash", func() *string { return &position().Hash })),
 		spec.Optional("delay", timeoutSpec("for a delayed replica, how long it waits before it applies an entry",
 			&delay)),

@@ -64,11 +64,13 @@ func (s *session) checkRecovery(ctx context.Context, needsStreak bool) error {
 		return !keyed || s.load.Health(waiting, began, s.clock.Now()).Served
 	})
 
-	switch {
-	case ctx.Err() != nil:
-	case s.replicasDifferUnderLoad(ctx):
-		return errStoppedAtViolation
-	case !recovered:
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // The caller reports why the run was canceled.
+	}
+	if err := s.compareReplicasUnderLoad(ctx); err != nil {
+		return err
+	}
+	if !recovered {
 		s.events.Emit(run.Event{
 			T: int64(began), Type: run.NodesNotRecovered,
 			Text: cmp.Or(describePending(replicas), "a node is not ready, or requests still fail"),

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -23,29 +24,46 @@ func fetchDigests(ctx context.Context, replica *cluster.Node) ([]cluster.Digest,
 	return replica.Target().(cluster.Replicated).Digests(ctx, replica)
 }
 
-// replicasDifferUnderLoad reports whether two replicas have different states at the same log index. If so, it records
-// their states with the same events as at the end of a run.
-func (s *session) replicasDifferUnderLoad(ctx context.Context) (differ bool) {
+// hashMayLag reports whether a replica's position may run ahead of the state that it hashes. Many Raft libraries count
+// an entry as applied once they have handed it to the state machine. Such replicas differ only if they do so at rest.
+func hashMayLag(replica *cluster.Node) bool {
+	target, isKnown := replica.Target().(interface{ HashMayLag() bool })
+	return isKnown && target.HashMayLag()
+}
+
+// errHashesDifferUnderLoad ends a run's load, so that the replicas are compared at rest. If they are equal then, this
+// is the reason for the inconclusive verdict.
+var errHashesDifferUnderLoad = errors.New("two replicas reported different hashes at one position only under load; " +
+	"read the position and position.hash under one lock")
+
+// compareReplicasUnderLoad returns an error that ends the trials if two replicas have different states at the same log
+// index. If that proves a violation, it records their states with the same events as at the end of a run.
+func (s *session) compareReplicasUnderLoad(ctx context.Context) error {
 	nodes := s.replicas()
 	if len(nodes) == 0 {
-		return false
+		return nil
 	}
+
 	equal := true
 	for _, set := range s.Plan.Target.Layout().Sets() {
 		peers := slices.DeleteFunc(slices.Clone(nodes), func(n *cluster.Node) bool { return n.Set() != set })
 		m := matchReplicas(ctx, peers)
+		if m.mismatch != nil && m.hashMayLag {
+			return errHashesDifferUnderLoad
+		}
 		for _, d := range m.mismatch {
 			s.events.Emit(newReplicaStateEvent(peers[d.node].Name(), d.Digest, d.shard, len(m.groups)))
 		}
 		if m.mismatch != nil {
-			return true
+			return errStoppedAtViolation
 		}
 		equal = equal && m.allEqual()
 	}
+
 	if equal {
 		s.events.Emit(run.Event{Type: run.ReplicasEqual})
 	}
-	return false
+	return nil
 }
 
 // matchReplicas polls all nodes concurrently for the hashes of their state, until the states are known to be equal or
@@ -55,7 +73,7 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
 	defer cancel()
 	tick := time.NewTicker(nodePollInterval)
 	defer tick.Stop()
-	m := &replicaMatcher{numNodes: len(nodes)}
+	m := &replicaMatcher{numNodes: len(nodes), hashMayLag: slices.ContainsFunc(nodes, hashMayLag)}
 	for {
 		answers := make([][]cluster.Digest, len(nodes))
 		var wg sync.WaitGroup
@@ -66,7 +84,7 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
 		for i, shards := range answers {
 			m.add(i, shards)
 		}
-		if m.mismatch != nil || m.allEqual() {
+		if isProof := m.mismatch != nil && !m.hashMayLag; isProof || m.allEqual() {
 			return m
 		}
 		select {
@@ -81,7 +99,9 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
 // same time, so it compares any two that have reported the same index.
 type replicaMatcher struct {
 	numNodes int
-	digests  []shardDigest
+	// With hashMayLag, a difference counts only between nodes that were never found equal.
+	hashMayLag bool
+	digests    []shardDigest
 	// groups[shard][node] is a group number; nodes in the same group were found equal in that shard
 	groups   [][]int
 	mismatch []shardDigest // the first two digests that differed at the same log index, or nil
@@ -113,9 +133,22 @@ func (m *replicaMatcher) add(node int, shards []cluster.Digest) {
 			case m.mismatch == nil:
 				m.mismatch = []shardDigest{before, now}
 			}
+			if m.isMismatchRefuted() {
+				m.mismatch = nil
+			}
 		}
 		m.digests = append(m.digests, now)
 	}
+}
+
+// isMismatchRefuted reports whether a lagging hash explains the mismatch, because its two nodes were also found equal.
+func (m *replicaMatcher) isMismatchRefuted() bool {
+	if !m.hashMayLag || m.mismatch == nil {
+		return false
+	}
+
+	groups := m.groups[m.mismatch[0].shard]
+	return groups[m.mismatch[0].node] == groups[m.mismatch[1].node]
 }
 
 // mergeGroups merges the groups that contain nodes a and b.
@@ -142,56 +175,4 @@ func newReplicaStateEvent(node string, digest cluster.Digest, shard, shards int)
 		d.Shard = &shard
 	}
 	return run.Event{Type: run.ReplicaState, Node: node, Data: run.Pack(d)}
-}
-
-// recordReplicaDigests records the hash of every node's state, at the same log index if the nodes reach one in time. If
-// settled is false, because the nodes did not become ready or catch up, they are polled only once.
-func (s *session) recordReplicaDigests(ctx context.Context, settled bool) {
-	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	var states []run.Event
-	for {
-		latest, same := fetchReplicaStates(ctx, s.replicas())
-		// A poll that the timeout cut short has only errors. A client may notice the deadline before ctx does.
-		if deadline, _ := ctx.Deadline(); states == nil || same || time.Now().Before(deadline) {
-			states = latest
-		}
-		if !same && settled && ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-tick.C:
-			}
-			continue
-		}
-		for _, e := range states {
-			s.events.Emit(e)
-		}
-		return
-	}
-}
-
-// fetchReplicaStates returns an event for each node's digest of each shard. same reports whether all nodes of each
-// replica set are at the same log index.
-func fetchReplicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
-	same = true
-	firstOf := map[string][]cluster.Digest{} // digests of the first node of each replica set
-	for _, n := range nodes {
-		shards, err := fetchDigests(ctx, n)
-		if err != nil {
-			states = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()})
-			same = false
-			continue
-		}
-		if firstOf[n.Set()] == nil {
-			firstOf[n.Set()] = shards
-		}
-		first := firstOf[n.Set()]
-		for i, digest := range shards {
-			states = append(states, newReplicaStateEvent(n.Name(), digest, i, len(shards)))
-			same = same && len(shards) == len(first) && digest.Applied == first[i].Applied
-		}
-	}
-	return states, same
 }

@@ -38,3 +38,25 @@ func TestReplicaStateHashesAreComparedOnlyAtTheSameLogIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestLaggingHashCountsOnlyBetweenNodesThatNeverMatch(t *testing.T) {
+	m := replicaMatcher{numNodes: 3, hashMayLag: true}
+	for _, tt := range []struct {
+		node        int
+		digest      cluster.Digest
+		hasMismatch bool
+	}{
+		{0, cluster.Digest{Applied: 5, SHA256: "state 5"}, false},
+		{1, cluster.Digest{Applied: 5, SHA256: "state 4"}, true},
+		{1, cluster.Digest{Applied: 5, SHA256: "state 5"}, false},
+		{0, cluster.Digest{Applied: 6, SHA256: "state 6"}, false},
+		{1, cluster.Digest{Applied: 6, SHA256: "state 5"}, false},
+		{2, cluster.Digest{Applied: 6, SHA256: "damaged"}, true},
+		{1, cluster.Digest{Applied: 6, SHA256: "state 6"}, true},
+	} {
+		m.add(tt.node, []cluster.Digest{tt.digest})
+		if got := m.mismatch != nil; got != tt.hasMismatch {
+			t.Fatalf("after %+v of node %d: mismatch %v", tt.digest, tt.node, m.mismatch)
+		}
+	}
+}

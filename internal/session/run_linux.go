@@ -159,7 +159,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	// Continue after a consistency violation, so that the final reads still check whether the written data survived.
-	if err := s.runTimeline(ctx); errors.Is(err, errStoppedAtViolation) || errors.Is(err, errNotRecovered) {
+	if err := s.runTimeline(ctx); isStopAtViolation(err) || errors.Is(err, errNotRecovered) {
 		s.earlyEndErr = err
 	} else if err != nil {
 		return err
@@ -612,7 +612,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	if s.steering != nil {
 		s.Plan = s.actualPlan // the time that the nodes get to recover depends on the faults
 	}
-	if s.steering != nil || errors.Is(err, errStoppedAtViolation) {
+	if s.steering != nil || isStopAtViolation(err) {
 		s.awaitReplicaTraffic(ctx, traffic)
 	}
 
@@ -662,6 +662,11 @@ func (s *session) handleHealRequests(ctx context.Context) {
 
 // errStoppedAtViolation ends a run early, at its first consistency violation.
 var errStoppedAtViolation = errors.New("stopped at the first violation")
+
+// isStopAtViolation reports whether the timeline ended at a violation, or at one that the final checks must confirm.
+func isStopAtViolation(err error) bool {
+	return errors.Is(err, errStoppedAtViolation) || errors.Is(err, errHashesDifferUnderLoad)
+}
 
 // runLoad applies the load until the end of the plan, and records the load's report.
 func (s *session) runLoad(ctx context.Context) error {

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"log"
 	"net"
 	"net/http"
@@ -34,7 +35,7 @@ func serveReplica(address, dir, leader string, sw *switchSet) error {
 	if address != leader {
 		host, _, _ := net.SplitHostPort(leader)
 		f := &follower{switchSet: sw, logURL: "http://" + net.JoinHostPort(host, replicationPort) + "/log"}
-		serveStatus(sw, f.applied.Load)
+		serveStatus(sw, func() (int64, uint32) { return f.applied.Load(), f.hash.Load() })
 		go f.follow()
 		return runForwarder(address, dir, []string{leader}, sw, f.read)
 	}
@@ -43,7 +44,10 @@ func serveReplica(address, dir, leader string, sw *switchSet) error {
 	if err != nil {
 		return err
 	}
-	serveStatus(sw, func() int64 { return int64(len(s.changesFrom(0))) })
+	serveStatus(sw, func() (int64, uint32) {
+		changes := s.changesFrom(0)
+		return int64(len(changes)), hashOf(changes)
+	})
 	http.HandleFunc("/log", func(w http.ResponseWriter, r *http.Request) {
 		from, _ := strconv.Atoi(r.FormValue("from"))
 		_ = json.NewEncoder(w).Encode(s.changesFrom(from)) // The follower asks again.
@@ -67,17 +71,27 @@ func serveRole(sw *switchSet, isLeader bool) {
 	})
 }
 
-func serveStatus(sw *switchSet, applied func() int64) {
+func serveStatus(sw *switchSet, position func() (applied int64, hash uint32)) {
 	http.HandleFunc("/status", func(w http.ResponseWriter, _ *http.Request) {
 		if sw.isOn("hides-position") {
 			fmt.Fprint(w, `{"applied": null}`)
 			return
 		}
-		fmt.Fprintf(w, `{"applied": %d, "version": 3}`, applied())
+		applied, hash := position()
+		fmt.Fprintf(w, `{"applied": %d, "hash": %d, "version": 3}`, applied, hash)
 	})
 	http.HandleFunc("/metrics", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, "applied{log=\"data\"} %d\n", applied())
+		applied, _ := position()
+		fmt.Fprintf(w, "applied{log=\"data\"} %d\n", applied)
 	})
+}
+
+// hashOf returns a sum, so that a follower can add the hash of each batch to its own.
+func hashOf(entries []record) (sum uint32) {
+	for _, r := range entries {
+		sum += crc32.ChecksumIEEE([]byte(r.Key + r.Value))
+	}
+	return sum
 }
 
 func (s *store) changesFrom(index int) []record {
@@ -91,7 +105,8 @@ type follower struct {
 	*switchSet
 	logURL            string
 	applied           atomic.Int64
-	latest            sync.Map // maps each key to its last record
+	hash              atomic.Uint32 // of the stored entries
+	latest            sync.Map      // maps each key to its last record
 	hasLoadedSnapshot atomic.Bool
 }
 
@@ -123,6 +138,7 @@ func (f *follower) store(entries []record) {
 	for _, r := range entries {
 		f.latest.Store(r.Key, r)
 	}
+	f.hash.Add(hashOf(entries))
 }
 
 func (f *follower) follow() {

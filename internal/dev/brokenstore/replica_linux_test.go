@@ -17,6 +17,7 @@ func replicaVariants() []storeVariant {
 		catchesUp = "expect=[recovers, time_to_catch_up(f1) < 4s]"
 		byMetric  = `target.position={http: ":7001/metrics", metric: applied}`
 		manyKeys  = "workload.keys.count=300"
+		withHash  = "target.position.hash=hash"
 		promises  = "target.guarantees.consistency=linearizable"
 	)
 	ledByN1 := func(switches string) []string {
@@ -41,6 +42,16 @@ func replicaVariants() []storeVariant {
 		{switches: "local-reads skips-snapshot", fault: isolateFault, verdict: "violation", reason: "replicas differ"},
 		{switches: "local-reads stores-late", fault: isolateFault, overrides: []string{manyKeys}, verdict: "pass"},
 		{switches: "local-reads stops-serving", fault: isolateFault, verdict: "inconclusive", reason: "n1 served reads before"},
+
+		{
+			switches:     "skips-snapshot",
+			fault:        isolateFault,
+			overrides:    []string{withHash},
+			verdict:      "violation",
+			reason:       "states differ",
+			runByDefault: true,
+		},
+		{switches: "stores-late", fault: isolateFault, overrides: []string{withHash}, verdict: "pass", runByDefault: true},
 
 		{switches: "local-reads", fault: isolateFault, overrides: []string{promises}, verdict: "violation", reason: "stale read"},
 		{switches: "local-reads", fault: isolateFault, overrides: []string{promises, "workload.endpoints=leader"}, verdict: "pass"},

@@ -81,6 +81,9 @@ func (t *Target) runPositionProbe(ctx context.Context, n *cluster.Node) (respons
 // HashesState tells [cluster.AsReplicated] whether the scenario names a hash.
 func (t *Target) HashesState() bool { return t.spec.Position.Hash != "" }
 
+// HashMayLag reports that the program's position may run ahead of the state that it hashes.
+func (*Target) HashMayLag() bool { return true }
+
 // Digests implements [cluster.Replicated].
 func (t *Target) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest, error) {
 	digest, err := readStableDigest(func() (cluster.Digest, error) {

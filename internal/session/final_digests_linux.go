@@ -1,0 +1,96 @@
+package session
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/run"
+)
+
+const finalDigestInterval = 50 * time.Millisecond
+
+// A digestPoll holds one reply of each replica.
+type digestPoll struct {
+	events       []run.Event // one for each node and shard
+	isAtOneIndex bool        // all nodes of each replica set are at the same log index
+	hasMismatch  bool        // two of them have different hashes at one index
+}
+
+// recordReplicaDigests records the hash of every node's state, after the load. A hash that may lag behind its position
+// gets the recovery timeout to follow it.
+func (s *session) recordReplicaDigests(ctx context.Context, settled bool) {
+	nodes := s.replicas()
+	poll := pollAtOneIndex(ctx, nodes, settled)
+
+	if poll.hasMismatch && slices.ContainsFunc(nodes, hashMayLag) {
+		defer cluster.StartWait(s.events.Emit, "the replicas to report the same hash").End()
+		deadline := time.Now().Add(s.servingTimeout() + s.positions.MaxExtraTime())
+		for poll.hasMismatch && ctx.Err() == nil && time.Now().Before(deadline) {
+			time.Sleep(finalDigestInterval)
+			poll = pollAtOneIndex(ctx, nodes, settled)
+		}
+	}
+
+	for _, e := range poll.events {
+		s.events.Emit(e)
+	}
+}
+
+// pollAtOneIndex polls the nodes until they are at the same log index, or a timeout. If settled is false, because the
+// nodes did not become ready or catch up, they are polled only once.
+func pollAtOneIndex(ctx context.Context, nodes []*cluster.Node, settled bool) digestPoll {
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+
+	poll := pollDigests(ctx, nodes)
+	for settled && !poll.isAtOneIndex && ctx.Err() == nil {
+		time.Sleep(finalDigestInterval)
+		// A poll that the timeout cut short has only errors. A client may notice the deadline before ctx does.
+		if latest := pollDigests(ctx, nodes); latest.isAtOneIndex || time.Now().Before(deadline) {
+			poll = latest
+		}
+	}
+	return poll
+}
+
+func pollDigests(ctx context.Context, nodes []*cluster.Node) digestPoll {
+	poll := digestPoll{isAtOneIndex: true}
+	earlierBySet := map[string][][]cluster.Digest{}
+
+	for _, n := range nodes {
+		shards, err := fetchDigests(ctx, n)
+		if err != nil {
+			poll.events = append(poll.events, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()})
+			poll.isAtOneIndex = false
+			continue
+		}
+
+		for i, digest := range shards {
+			poll.events = append(poll.events, newReplicaStateEvent(n.Name(), digest, i, len(shards)))
+		}
+		for _, earlier := range earlierBySet[n.Set()] {
+			poll.compare(earlier, shards)
+		}
+		earlierBySet[n.Set()] = append(earlierBySet[n.Set()], shards)
+	}
+	return poll
+}
+
+// compare takes the digests of two nodes, one for each shard.
+func (p *digestPoll) compare(a, b []cluster.Digest) {
+	if len(a) != len(b) {
+		p.isAtOneIndex = false
+		return
+	}
+
+	for shard := range a {
+		if a[shard].Applied != b[shard].Applied {
+			p.isAtOneIndex = false
+		} else if a[shard].SHA256 != b[shard].SHA256 {
+			p.hasMismatch = true
+		}
+	}
+}
