@@ -193,6 +193,7 @@ func (j *journal) lockFile(c contentChange) (*dirtyFile, error) {
 				j.mu.Unlock()
 				return nil, err
 			}
+			makeReadsCheap(fd)
 			u = &dirtyFile{fd: fd, nodeOwned: c.nodeOwned}
 			j.files[c.ino] = u
 		}
@@ -203,6 +204,13 @@ func (j *journal) lockFile(c contentChange) (*dirtyFile, error) {
 		}
 		u.mu.Unlock()
 	}
+}
+
+// makeReadsCheap keeps the read of a before-image from updating the access time, and from reading ahead. Both are only
+// hints, so their errors do not matter.
+func makeReadsCheap(fd int) {
+	_, _ = unix.FcntlInt(uintptr(fd), unix.F_SETFL, unix.O_NOATIME)
+	_ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM)
 }
 
 // releaseFile closes and removes the record of a file. The caller holds j.mu and u.mu.
