@@ -124,9 +124,12 @@ func (c *cluster) rankFault(s *subject, i int) int {
 		})
 	}
 	isDuringEvidence := slices.ContainsFunc(s.evidence(), isDuring)
+	isOnlyOn := func(step run.StoryStep) bool { return slices.Equal(f.nodes(), []string{step.Node}) }
 
 	switch {
 	case f.IsOutage && (isDuringEvidence || slices.ContainsFunc(s.witnesses(), isLastOutageOf)), f.mayDiscardWriteOf(s):
+		return rankDirect
+	case isDuringEvidence && slices.ContainsFunc(s.witnesses(), isOnlyOn):
 		return rankDirect
 	case f.IsOutage && f.Span.End > s.begin, isDuringEvidence, !s.hasRequests:
 		return rankBetween

@@ -404,6 +404,21 @@ func TestLongStoryKeepsTheStepsNearestToTheEvidence(t *testing.T) {
 	}
 }
 
+func TestLongStoryKeepsAFaultOfANodeThatGaveEvidence(t *testing.T) {
+	r := newTestRun()
+	r.fault(100, 1500, "code.delay", "n2")
+	r.fault(100, 1500, "cpu.quota", "n1", "n2", "n3")
+	r.put(1000, "n1", "v1")
+	for i := range int64(maxSteps) {
+		r.fault(1100+50*i, 1120+50*i, "process.pause", "n3")
+	}
+	r.get(2000, "n2", "")
+
+	if words := inWords(r.tell(t)); !strings.Contains(words, "code.delay") || strings.Contains(words, "cpu.quota") {
+		t.Errorf("want the fault of the node that replied, and not that of all nodes:\n%s", words)
+	}
+}
+
 func TestLeadershipEndsWhenTheLeaderExits(t *testing.T) {
 	r := newTestRun()
 	r.put(1000, "n1", "v1")
