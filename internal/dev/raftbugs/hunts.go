@@ -32,8 +32,11 @@ func (bn bench) huntRealBug(b bug) (result, error) {
 	for searched := time.Duration(0); ; {
 		isNews := func(r result) bool { return r.sawBug() && (r.isConfirmed || r.failedRun != seen.failedRun) }
 		r, total, err := bn.huntUntil(b, operatedScenario, bn.huntTime-searched, isNews)
+		// A confirmed failure to recover has no time in the report.
 		if r.failedRun == seen.failedRun {
-			r.after = seen.after // A confirmed failure to recover has no time in the report.
+			r.after = seen.after
+		} else if r.sawBug() && r.after == 0 {
+			r.after = total
 		}
 
 		if err != nil || !isNews(r) || r.isConfirmed {
