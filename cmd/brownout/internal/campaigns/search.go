@@ -82,6 +82,7 @@ type faultSearch struct {
 	search.Lab
 	baseScenario *scenarios.Scenario
 	source       []byte
+	earlierHash  string // the campaign's hash in the reports of older versions
 	series       runner.Series
 	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 	faultFilter  []string               // the value of --fault
@@ -136,7 +137,7 @@ func newFaultSearch(
 		Lab: search.Lab{
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{
-				Name: base.Name, Hash: shard.Hash(string(source)), Version: console.Version,
+				Name: base.Name, Hash: campaignHash(base, file, source), Version: console.Version,
 				Shard: part,
 			},
 			Like: search.NewBaseCase(p, opt.recoverTimeout), UncheckedNote: search.DescribeUnchecked(p),
@@ -154,16 +155,7 @@ func newFaultSearch(
 		},
 	}
 	s.Testbed = searchTestbed{o, file, opt.Overrides, &s.series, opt.NoStacks}
-	// Hash the Docker Compose files too, so that a search cannot resume with different services.
-	if c := base.Target.Compose; c != nil {
-		for _, name := range c.Files {
-			if !filepath.IsAbs(name) {
-				name = filepath.Join(s.From, name)
-			}
-			services, _ := os.ReadFile(name) // loading the scenario has just read this file successfully
-			s.Campaign.Hash = shard.Hash(s.Campaign.Hash + string(services))
-		}
-	}
+	s.earlierHash = campaignHash(base, file, sourceOfEarlierVersions(source))
 	if err := s.validateTimeline(nil); err != nil {
 		return nil, &console.UsageError{Err: fmt.Errorf("%s replaces the timeline, which this scenario needs: %w",
 			command, err)}
