@@ -408,14 +408,17 @@ func TestLongStoryKeepsAFaultOfANodeThatGaveEvidence(t *testing.T) {
 	r := newTestRun()
 	r.fault(100, 1500, "code.delay", "n2")
 	r.fault(100, 1500, "cpu.quota", "n1", "n2", "n3")
+	r.fault(1010, 1050, "disk.delay", "n2") // between the two requests
 	r.put(1000, "n1", "v1")
 	for i := range int64(maxSteps) {
 		r.fault(1100+50*i, 1120+50*i, "process.pause", "n3")
 	}
 	r.get(2000, "n2", "")
 
-	if words := inWords(r.tell(t)); !strings.Contains(words, "code.delay") || strings.Contains(words, "cpu.quota") {
-		t.Errorf("want the fault of the node that replied, and not that of all nodes:\n%s", words)
+	words := inWords(r.tell(t))
+	hasOthers := strings.Contains(words, "cpu.quota") || strings.Contains(words, "disk.delay")
+	if !strings.Contains(words, "code.delay") || hasOthers {
+		t.Errorf("want only the fault that was on the node that replied, during a request:\n%s", words)
 	}
 }
 
