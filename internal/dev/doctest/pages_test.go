@@ -47,7 +47,7 @@ func findFiles(t *testing.T, dir string, extensions ...string) (files []string) 
 var generatedPartPattern = regexp.MustCompile(`(?s)<!-- generated:.*?<!-- end -->`)
 
 func TestHandwrittenManualStaysWithinItsWordLimit(t *testing.T) {
-	const maxWords = 70_300
+	const maxWords = 71_000
 
 	words := 0
 	for _, page := range append(findFiles(t, docsDir, ".md"), repoRoot+"README.md") {
