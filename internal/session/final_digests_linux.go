@@ -27,8 +27,7 @@ func (s *session) recordReplicaDigests(ctx context.Context, settled bool) {
 	if poll.hasMismatch && slices.ContainsFunc(nodes, hashMayLag) {
 		defer cluster.StartWait(s.events.Emit, "the replicas to report the same hash").End()
 		deadline := time.Now().Add(s.servingTimeout() + s.positions.MaxExtraTime())
-		for poll.hasMismatch && ctx.Err() == nil && time.Now().Before(deadline) {
-			time.Sleep(finalDigestInterval)
+		for poll.hasMismatch && time.Now().Before(deadline) && awaitNextDigestPoll(ctx) {
 			poll = pollAtOneIndex(ctx, nodes, settled)
 		}
 	}
@@ -46,14 +45,23 @@ func pollAtOneIndex(ctx context.Context, nodes []*cluster.Node, settled bool) di
 	deadline, _ := ctx.Deadline()
 
 	poll := pollDigests(ctx, nodes)
-	for settled && !poll.isAtOneIndex && ctx.Err() == nil {
-		time.Sleep(finalDigestInterval)
+	for settled && !poll.isAtOneIndex && awaitNextDigestPoll(ctx) {
 		// A poll that the timeout cut short has only errors. A client may notice the deadline before ctx does.
 		if latest := pollDigests(ctx, nodes); latest.isAtOneIndex || time.Now().Before(deadline) {
 			poll = latest
 		}
 	}
 	return poll
+}
+
+// awaitNextDigestPoll returns false if ctx ends first.
+func awaitNextDigestPoll(ctx context.Context) bool {
+	select {
+	case <-time.After(finalDigestInterval):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 func pollDigests(ctx context.Context, nodes []*cluster.Node) digestPoll {
