@@ -40,8 +40,8 @@ demo: ## build, run five faults on a Raft cluster and print the verdict (root)
 	@$(MAKE) --no-print-directory build
 	@$(BIN) demo
 
-test: ## logic, recorded runs, kernel state and one real cluster; skips what the host lacks; PACKAGES selects
-	@GO="$(GO)" .ci/test
+test: ## logic, recorded runs, kernel state and one real cluster; skips what the host lacks; PACKAGES and TESTS select
+	@GO="$(GO)" .ci/test $${TESTS:+-run "$$TESTS"}
 
 test-live: ## every provider and command on real clusters (root)
 	@GO="$(GO)" .ci/test -live

@@ -5,6 +5,7 @@
 //	testgate -stores PACKAGES    run the tests that need a third-party program
 //	testgate -race PACKAGES      run the short tests under the race detector
 //	testgate -accuracy PACKAGES  run the tests of tolerances, while the host is quiet
+//	testgate -run NAME PACKAGES  run the tests of any suite that match NAME, as go test -run does
 //	testgate -summary            print a summary of the stream of `go test -json` on standard input
 //
 // The exit code is 1 if a test failed, a package did not build, or no test ran. It is 4 if the host was too noisy for
@@ -34,6 +35,7 @@ func main() {
 	stores := flag.Bool("stores", false, "run the tests that need third-party programs")
 	live := flag.Bool("live", false, "run the tests on real clusters")
 	accuracy := flag.Bool("accuracy", false, "run the tests of tolerances")
+	pattern := flag.String("run", "", "run the tests of any suite that match this `pattern`")
 	wrapper := flag.String("toolexec", "", "path of a program through which go test runs the compiler and the linker")
 	only := flag.Bool("summary", false, "summarize standard input")
 	flag.Parse()
@@ -63,6 +65,9 @@ func main() {
 	}
 
 	calls := scheduleTests(packages, selected)
+	if *pattern != "" {
+		calls = callForPattern(packages, *pattern)
+	}
 	if selected == accuracySuite {
 		os.Exit(runAccuracyTests(os.Stdout, flags, calls, realHost{}))
 	}

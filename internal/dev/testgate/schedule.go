@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -64,6 +65,23 @@ func callFor(packages []testedPackage, prefix string, flags ...string) []goTestC
 		flags = append(flags, "-run", "^"+prefix)
 	}
 	return []goTestCall{slices.Concat(flags, paths)}
+}
+
+// callForPattern returns the call that runs the tests which match a pattern of go test -run, or nil if there are none.
+func callForPattern(packages []testedPackage, pattern string) []goTestCall {
+	topLevel, _, _ := strings.Cut(pattern, "/")
+	name, err := regexp.Compile(topLevel)
+
+	var paths []string
+	for _, p := range packages {
+		if err != nil || slices.ContainsFunc(p.tests, name.MatchString) { // go test explains a wrong pattern
+			paths = append(paths, p.path)
+		}
+	}
+	if paths == nil {
+		return nil
+	}
+	return []goTestCall{slices.Concat([]string{"-p", "1", "-run", pattern}, paths)}
 }
 
 // callForEachTest returns one call for each test with a prefix.

@@ -44,3 +44,19 @@ func TestListingFindsTestsAndConcurrency(t *testing.T) {
 		t.Errorf("packages %+v, want this test, and concurrency only in its package", packages)
 	}
 }
+
+func TestPatternSelectsTestsOfAnySuite(t *testing.T) {
+	packages := []testedPackage{
+		{path: "faults", tests: []string{"TestA", "TestLiveDisk"}},
+		{path: "cluster", tests: []string{"TestB"}},
+	}
+	for pattern, want := range map[string][]goTestCall{
+		"LiveDisk/slow": {{"-p", "1", "-run", "LiveDisk/slow", "faults"}},
+		"TestA|TestB":   {{"-p", "1", "-run", "TestA|TestB", "faults", "cluster"}},
+		"Missing":       nil,
+	} {
+		if diff := cmp.Diff(want, callForPattern(packages, pattern)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", pattern, diff)
+		}
+	}
+}
