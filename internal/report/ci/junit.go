@@ -5,6 +5,7 @@ import (
 	"encoding/xml"
 	"fmt"
 	"io"
+	"strings"
 
 	"brownout/internal/escape"
 	"brownout/internal/run"
@@ -32,6 +33,14 @@ type Case struct {
 	// Message, Type and Details describe a case that did not pass. A skipped case shows only Message.
 	Message, Type, Details string
 	Output                 string // shown for any verdict
+}
+
+// text begins with the message, because GitLab shows only the text of an element that has both.
+func (c Case) text() string {
+	if strings.HasPrefix(c.Details, c.Message) {
+		return c.Details
+	}
+	return strings.TrimSuffix(c.Message+"\n"+c.Details, "\n")
 }
 
 // A testCase is the XML element for a [Case].
@@ -63,7 +72,7 @@ func (s *Suite) Add(c Case) {
 	if n := s.nameCounts[added.Name]; n > 1 {
 		added.Name += fmt.Sprintf(" (%d)", n)
 	}
-	p := &problem{Message: escape.NonGraphic(c.Message), Type: c.Type, Details: escape.NonGraphic(c.Details)}
+	p := &problem{Message: escape.NonGraphic(c.Message), Type: c.Type, Details: escape.NonGraphic(c.text())}
 	switch c.Verdict {
 	case run.Pass:
 	case run.NotChecked:

@@ -7,7 +7,7 @@
     <skipped message="not checked: no write was acknowledged"></skipped>
   </testcase>
   <testcase classname="brownout." name="verdict">
-    <error message="nothing observed: the history is empty" type="inconclusive">not checked: linearizability, durability</error>
+    <error message="nothing observed: the history is empty" type="inconclusive">nothing observed: the history is empty&#xA;not checked: linearizability, durability</error>
   </testcase>
   <system-out>not checked: linearizability, durability</system-out>
 </testsuite>
