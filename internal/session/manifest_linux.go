@@ -107,6 +107,22 @@ func filesystemName(magic int64) string {
 		return "tmpfs"
 	case unix.OVERLAYFS_SUPER_MAGIC:
 		return "overlay"
+	case unix.FUSE_SUPER_MAGIC:
+		return "fuse"
+	case unix.NFS_SUPER_MAGIC:
+		return "nfs"
+	case unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC:
+		return "smb"
+	case unix.CEPH_SUPER_MAGIC:
+		return "ceph"
+	case unix.V9FS_MAGIC:
+		return "9p"
+	case 0x0bd00bd0:
+		return "lustre"
+	case 0x47504653:
+		return "gpfs"
+	case 0x19830326:
+		return "beegfs"
 	}
 	return "0x" + strconv.FormatInt(magic, 16)
 }

@@ -32,6 +32,7 @@ func (j *judgement) warnings(store storeFailures, ranked []candidate) []string {
 	if c := res.Host.Cause; c != nil && c.Metric == run.BrownoutCPUQuota && !strings.Contains(chosen.Why, res.Host.Why) {
 		all = append(all, res.Host.Why)
 	}
+	all = append(all, remoteDiskWarning(rec.Manifest.Host.Filesystem))
 	if rec.Plan.Load.Source().Keyed {
 		all = append(all, progress.RefusedWritesWarning(rec))
 	}
@@ -54,4 +55,20 @@ func (j *judgement) warnings(store storeFailures, ranked []candidate) []string {
 		all[i] = findings.OneLine(all[i])
 	}
 	return slices.DeleteFunc(all, func(text string) bool { return text == "" })
+}
+
+// networkFileSystems are values of [run.Host.Filesystem].
+var networkFileSystems = []string{"nfs", "smb", "ceph", "9p", "lustre", "gpfs", "beegfs"}
+
+// remoteDiskWarning returns "" unless the nodes' fsyncs may have gone to a file server.
+func remoteDiskWarning(fileSystem string) string {
+	const advice = "so the latencies include its server; give --out a directory on a local disk"
+
+	switch {
+	case slices.Contains(networkFileSystems, fileSystem):
+		return fmt.Sprintf("the nodes' data lie on a network file system (%s), %s", fileSystem, advice)
+	case fileSystem == "fuse":
+		return "the nodes' data lie on a FUSE mount, which is often a network file system, " + advice
+	}
+	return ""
 }
