@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// systemd, Slurm, Kubernetes and CI runners end a job by signalling the processes of its cgroup. While a cluster runs,
+// systemd, Slurm and container runtimes end a job by signalling the processes of its cgroup. While a cluster runs,
 // the supervisor and the nodes are in cgroups of their own, and only the reaper is certain to be in the job's. So the
 // supervisor receives every signal that the reaper receives, including SIGKILL.
 

@@ -40,6 +40,7 @@ func (i *InterruptError) Error() string { return i.sig.String() }
 // The handlers stay installed until the process exits, so that a duplicate signal cannot change the exit code.
 func InterruptibleContext() context.Context {
 	ctx, cancel := context.WithCancelCause(context.Background())
+	endWithCIStep()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) { // nohup makes the process ignore SIGHUP, and a handler would undo that
