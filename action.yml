@@ -66,7 +66,7 @@ runs:
         INPUT_ARTIFACT: ${{ inputs.artifact }}
         JOB_INDEX: ${{ strategy.job-index }}
         JOB_TOTAL: ${{ strategy.job-total }}
-      run: '"$GITHUB_ACTION_PATH/.ci/action/test"'
+      run: exec "$GITHUB_ACTION_PATH/.ci/action/test" # with exec, the script gets the signal of a cancellation
     - id: upload
       if: always() && steps.test.outputs.artifact != ''
       continue-on-error: true

@@ -14,14 +14,11 @@ esac
 # output NAME VALUE sets an output of the step.
 output() { echo "$1=$2" >>"$GITHUB_OUTPUT"; }
 
-# as_root COMMAND... also works in a container job, which is root and often has no sudo.
-as_root() {
-	if command -v sudo >/dev/null; then
-		sudo "$@"
-	else
-		"$@"
-	fi
-}
+# A container job is root, and often has no sudo.
+sudo=$(command -v sudo || true)
+
+# as_root COMMAND...
+as_root() { $sudo "$@"; }
 
 # fetch URL FILE
 fetch() { curl --fail --silent --show-error --location --retry 3 --connect-timeout 20 --max-time 600 -o "$2" "$1"; }

@@ -6,13 +6,11 @@ jobs:
     strategy:
       fail-fast: false # a shard that finds a violation must not cancel the others
       matrix: {shard: [1, 2, 3, 4]}
-    env:
-      BROWNOUT_SHARD_INDEX: ${{ strategy.job-index }}
-      BROWNOUT_SHARDS: ${{ strategy.job-total }}
     steps:
       - uses: actions/checkout@v6
       - uses: OWNER/brownout@main # without inputs, it only installs brownout
-      - run: sudo -E "$(command -v brownout)" sweep sweep.yaml --out results/${{ matrix.shard }}
+      # With exec, brownout gets the signal of a cancellation, and saves its results before the upload.
+      - run: exec sudo brownout sweep sweep.yaml --shard ${{ matrix.shard }}/4 --out results/${{ matrix.shard }}
       - if: always()
         uses: actions/upload-artifact@v7
         with: {name: "shard-${{ matrix.shard }}", path: results}

@@ -5,7 +5,7 @@ sweep:
   timeout: 3h
   script:
     - git clone --depth 1 "$BROWNOUT_URL" /tmp/brownout && make -C /tmp/brownout install
-    - brownout sweep sweep.yaml --out "results/$CI_NODE_INDEX"
+    - exec brownout sweep sweep.yaml --shard "$CI_NODE_INDEX/$CI_NODE_TOTAL" --out "results/$CI_NODE_INDEX"
   artifacts:
     when: always
     paths: [results]

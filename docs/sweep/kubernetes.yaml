@@ -8,9 +8,15 @@ metadata:
   name: brownout-sweep
 spec:
   completionMode: Indexed
-  completions: 4
+  completions: 4 # as in --shard
   parallelism: 4
-  backoffLimit: 8 # an evicted pod resumes its shard
+  backoffLimitPerIndex: 2 # needs Kubernetes 1.29; a shard that fails ends no other
+  podFailurePolicy:
+    rules:
+      - action: Ignore # an evicted pod resumes its shard
+        onPodConditions: [{type: DisruptionTarget}]
+      - action: FailIndex # a retry would repeat a verdict, or a mistake in the sweep
+        onExitCodes: {containerName: brownout, operator: In, values: [1, 2, 3, 4]}
   template:
     spec:
       restartPolicy: Never
@@ -23,17 +29,30 @@ spec:
       containers:
         - name: brownout
           image: registry.example.org/brownout:latest # built from brownout's Containerfile
-          command: [brownout, sweep, /sweep/sweep.yaml, --out, /results/$(JOB_COMPLETION_INDEX)]
-          env:
-            - {name: BROWNOUT_SHARDS, value: "4"} # as completions
+          command:
+            - sh
+            - -c
+            # The nodes' data lie below --out, so that is a local disk. The shared volume gets a copy.
+            - |
+              shard=$((JOB_COMPLETION_INDEX + 1))
+              mkdir -p /results/$shard && cp -R /results/$shard /scratch || exit 5
+              brownout sweep /sweep/sweep.yaml --shard $shard/4 --out /scratch/$shard &
+              trap 'kill $!; wait $!' INT TERM
+              wait $!
+              code=$?
+              cp -R /scratch/$shard /results || exit 5
+              exit $code
           securityContext: {privileged: true}
           resources:
             requests: {cpu: "2", memory: 4Gi}
           volumeMounts:
             - {name: sweep, mountPath: /sweep}
             - {name: results, mountPath: /results}
+            - {name: scratch, mountPath: /scratch}
       volumes:
         - name: sweep
           configMap: {name: brownout-sweep}
+        - name: scratch
+          emptyDir: {}
         - name: results
           persistentVolumeClaim: {claimName: brownout-results} # ReadWriteMany

@@ -10,7 +10,8 @@ jobs:
         with: {go-version-file: go.mod}
       - uses: OWNER/brownout@TAG  # without scenarios, it only installs brownout
       - run: CGO_ENABLED=0 go build -o raftkv .
-      - run: go test -count=1 -p 1 ./...
+      # timeout passes the signal of a cancellation on to the tests, which go test does not.
+      - run: exec timeout 25m go test -count=1 -p 1 ./...
         env:
           BROWNOUT_REQUIRE: root
           BROWNOUT_ARTIFACTS: ${{ runner.temp }}/runs
