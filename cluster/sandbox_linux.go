@@ -21,6 +21,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
 	"brownout/internal/undo"
@@ -122,7 +123,7 @@ const uidBase = 1_900_000_000
 // user namespace that lacks uid; see [Cluster.makeDirs].
 func (n *Node) makeDirs(uid int) error {
 	n.sandbox.uid = uid
-	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run directory must be readable without root
+	if err := owner.MkdirAll(n.dir, 0o755); err != nil { // a run directory must be readable without root
 		return err
 	}
 	for name, mode := range map[string]os.FileMode{"data": 0o700, sandbox.NotesDir: 0o755} {
@@ -148,7 +149,7 @@ func (n *Node) startInit(s sandbox.Spec) error {
 	defer childEnd.Close()
 	b.conn = parentEnd
 	open := func(name string) (*os.File, error) {
-		f, err := os.OpenFile(filepath.Join(n.dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+		f, err := owner.OpenFile(filepath.Join(n.dir, name), os.O_APPEND|os.O_WRONLY, 0o644)
 		if err == nil {
 			b.logFiles = append(b.logFiles, f)
 		}

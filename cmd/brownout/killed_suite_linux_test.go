@@ -45,6 +45,13 @@ func TestLiveKilledSuiteKeepsItsVerdictsForTheRunnersUser(t *testing.T) {
 	if !awaitFileContains(ended, filepath.Join(dir, "out/b-1/events.jsonl"), "baseline") {
 		t.Fatal("b did not start")
 	}
+	// docker kill also ends the reaper, so the logs and results must be the user's already.
+	for _, path := range listForeignOrHugeFiles(filepath.Join(dir, "out"), runnerUID) {
+		isWrittenByNode := strings.Contains(path, "/n1/data") || strings.Contains(path, "/n1/notes")
+		if isJournal := filepath.Base(path) == "cleanup.json"; !isWrittenByNode && !isJournal {
+			t.Errorf("%s is not the user's while the cluster runs", path)
+		}
+	}
 	_ = cmd.Process.Kill()
 	<-ended
 

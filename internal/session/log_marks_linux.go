@@ -16,7 +16,7 @@ const logMarkInterval = 250 * time.Millisecond
 
 // recordLogMarks writes [run.LogMarksFile] until ctx ends.
 func (s *session) recordLogMarks(ctx context.Context) (err error) {
-	file, err := os.Create(s.path(run.LogMarksFile))
+	file, err := run.Create(s.path(run.LogMarksFile))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // A Log writes a file of samples. A full disk is not an error: the file then ends with its last whole
@@ -35,7 +36,7 @@ const (
 
 // CreateLog creates or truncates the file at path and returns a Log that writes to it.
 func CreateLog(path string) (*Log, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := owner.OpenFile(path, os.O_WRONLY|os.O_TRUNC, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", filepath.Base(path), err)
 	}

@@ -120,6 +120,7 @@ func WriteFile(path string, b []byte) error {
 	if err != nil {
 		return err
 	}
+	owner.ChownNewFile(tmp)
 	_, err = tmp.Write(b)
 	err = errors.Join(err, tmp.Chmod(0o644), tmp.Sync(), tmp.Close())
 	if err == nil {

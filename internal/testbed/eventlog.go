@@ -13,6 +13,7 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/escape/secret"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // An EventLog writes events.jsonl, one unbuffered write per event, so that a killed run keeps its events.
@@ -39,7 +40,7 @@ type EventLog struct {
 
 // NewEventLog creates an event log file at path. onEvent, which may be nil, is called with each event.
 func NewEventLog(path string, onEvent func(run.Event)) (*EventLog, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	f, err := owner.OpenFile(path, os.O_EXCL|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
 	}

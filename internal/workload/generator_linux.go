@@ -17,6 +17,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/run"
+	fileowner "brownout/internal/run/owner"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/proc"
@@ -63,7 +64,7 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 		_ = link.SetSysctls(ns, link.SysctlSetting{Path: "ipv4/tcp_max_tw_buckets", Value: "2048"},
 			link.SysctlSetting{Path: "ipv4/ip_local_port_range", Value: "16384 65535"})
 	}
-	log, err := os.OpenFile(logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	log, err := fileowner.OpenFile(logPath, os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}

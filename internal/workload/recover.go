@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/run/owner"
 )
 
 // lostOpError is the error text of an operation that is in the plan but that the load generator did not record.
@@ -116,7 +117,7 @@ func convertSpool(
 		defer stop()
 	}
 	tmp := s.HistoryPath + ".part"
-	out, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	out, err := owner.OpenFile(tmp, os.O_WRONLY|os.O_TRUNC, 0o644)
 	if err != nil {
 		return fmt.Errorf("write history: %w", err)
 	}

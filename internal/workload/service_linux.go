@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/run/owner"
 	"brownout/internal/sys/sched"
 	"brownout/internal/sys/timerfd"
 )
@@ -299,7 +300,7 @@ func (s *service) open(ctx context.Context, d Dialer, spec Spec) error {
 	if err := spec.validate(); err != nil {
 		return err
 	}
-	spool, err := os.OpenFile(spec.SpoolPath, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	spool, err := owner.OpenFile(spec.SpoolPath, os.O_WRONLY|os.O_TRUNC, 0o644)
 	if err != nil {
 		return fmt.Errorf("open spool: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -156,7 +155,7 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 
 // openLogAndCapture creates the tool's log file and the spool, and starts the packet capture.
 func (l *Load) openLogAndCapture() error {
-	file, err := os.Create(filepath.Join(l.Dir, run.LoadLogFile))
+	file, err := run.Create(filepath.Join(l.Dir, run.LoadLogFile))
 	if err != nil {
 		return err
 	}
