@@ -202,7 +202,7 @@ func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 	var switchErr error
 	g.Go(func() error {
 		defer close(switchDone)
-		switchErr = c.makeSwitch(ctx)
+		switchErr = privileges.ExplainDenial(c.makeSwitch(ctx))
 		return switchErr
 	})
 	err = c.makeDirs()
@@ -243,7 +243,7 @@ func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 			s.Block = n.sandbox.blockDevice.dev.Path()
 		}
 		if err := n.startInit(s); err != nil {
-			return fmt.Errorf("%s: %w", n.name, err)
+			return privileges.ExplainDenial(fmt.Errorf("%s: %w", n.name, err))
 		}
 		g.Go(func() error {
 			<-switchDone
@@ -267,9 +267,11 @@ func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Nod
 	_, err := c.sw.PlugStatic(ctx, n.index, n.name, n.sandbox.netns, n.instance)
 	c.plugMu.Unlock()
 	if err != nil {
-		return err
+		return privileges.ExplainDenial(err)
 	}
-	if _, err := n.sandbox.awaitResponse(ctx, sandbox.VerbSetup, n.sandbox.setupReply); err != nil {
+	if reply, err := n.sandbox.awaitResponse(ctx, sandbox.VerbSetup, n.sandbox.setupReply); reply.IsDenied {
+		return privileges.BlameConfinement(fmt.Errorf("%s: %w", n.name, err))
+	} else if err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	// The removal is deferred until the sandbox unmounts the device, and happens even if this process is killed.

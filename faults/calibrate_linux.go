@@ -217,6 +217,16 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	return rows, nil
 }
 
+// TryCluster starts a cluster of kvserver and removes it. It finds what [Survey] cannot, such as a seccomp profile that
+// refuses a system call of the nodes' sandboxes.
+func TryCluster(ctx context.Context, exe string) error {
+	_, shutdown, err := startTempCluster(ctx, exe)
+	if err != nil {
+		return err
+	}
+	return shutdown()
+}
+
 // startTempCluster starts a temporary three-node kvserver cluster without any load. The function shutdown stops and
 // removes the cluster.
 func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, shutdown func() error, err error) {

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
+	"brownout/internal/sys/privileges"
 	"brownout/internal/sys/sysmon"
 	"brownout/internal/sys/tracer"
 )
@@ -115,6 +116,7 @@ func (in *initProcess) run() error {
 				continue
 			} else if err != nil {
 				rep.Error = err.Error()
+				rep.IsDenied = privileges.IsDenial(err)
 			}
 			rep.Seq = req.Seq
 			if err := in.encoder.Encode(rep); err != nil {

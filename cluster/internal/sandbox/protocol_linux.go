@@ -136,10 +136,12 @@ const (
 
 // A Response answers a request, or notifies the supervisor of an event.
 type Response struct {
-	Seq   int            `json:"seq,omitempty"`
-	Error string         `json:"error,omitempty"`
-	PID   int            `json:"pid,omitempty"` // PID of the started program inside the sandbox
-	Stats *faultfs.Stats `json:"stats,omitempty"`
+	Seq   int    `json:"seq,omitempty"`
+	Error string `json:"error,omitempty"`
+	// IsDenied is set if the cause of Error is that the host refused a system call.
+	IsDenied bool           `json:"denied,omitempty"`
+	PID      int            `json:"pid,omitempty"` // PID of the started program inside the sandbox
+	Stats    *faultfs.Stats `json:"stats,omitempty"`
 	// CountersFD is set for VerbDiskStats: init's descriptor of the counters of the current mount.
 	CountersFD int            `json:"counters_fd,omitempty"`
 	Holds      []faultfs.Hold `json:"holds,omitempty"` // the result of VerbDiskHolds

@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -24,15 +25,22 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 		return err
 	}
 
-	if err := runner.RequireClusterPrivileges(); err != nil {
+	clusterErr := tryCluster(ctx)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if clusterErr != nil {
 		if !o.JSON { // every other check would fail for the same reason
-			fmt.Fprintln(o.Out, console.WrapMessage("brownout "+err.Error(), o.Term.Width))
+			fmt.Fprintln(o.Out, console.WrapMessage("brownout "+clusterErr.Error(), o.Term.Width))
 			return &console.SilentError{Code: console.ExitUnsupported}
 		}
-		o.PrintError(err.Error())
+		o.PrintError(clusterErr.Error())
 	}
 
 	rows := faults.Survey(ctx)
+	if clusterErr != nil {
+		markUnavailable(rows, clusterErr)
+	}
 	available := 0
 	for _, r := range rows {
 		if r.Verdict == faults.RowOK {
@@ -110,6 +118,31 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 		return &console.SilentError{Code: console.ExitUnsupported}
 	}
 	return nil
+}
+
+// tryCluster returns the reason why this host cannot start a cluster, or nil.
+func tryCluster(ctx context.Context) error {
+	if err := runner.RequireClusterPrivileges(); err != nil {
+		return err
+	}
+	if err := faults.TryCluster(ctx, selfExe); err != nil {
+		return fmt.Errorf("cannot %w", err)
+	}
+	return nil
+}
+
+// markUnavailable gives the reason why no cluster starts to each row that has no reason of its own.
+func markUnavailable(rows []faults.Row, clusterErr error) {
+	why, cure := clusterErr.Error(), ""
+	if u, hasCure := errors.AsType[*faults.Unsupported](clusterErr); hasCure {
+		why, cure = u.What+": "+u.Why, u.Cure
+	}
+
+	for i, r := range rows {
+		if r.Verdict != faults.RowUnavailable {
+			rows[i] = faults.Row{Kind: r.Kind, Verdict: faults.RowUnavailable, Why: why, Cure: cure}
+		}
+	}
 }
 
 // printFaultSupport prints how many faults are available, and then how this host injects each of them.
