@@ -11,6 +11,20 @@ import (
 
 // An Operation is one client request with its reply. A history is a list of them, in any order. A client has one
 // operation in flight at a time, and continues under a new number after an unknown outcome.
+//
+// It is an alias, so go doc does not list its fields. Set these:
+//
+//	ID      int64    unique in the history
+//	Client  int
+//	Key     string
+//	Kind    Kind     such as [KindGet] or [KindPut]
+//	Value   *string  the value of a put or append, or the new value of a cas
+//	Expect  *string  the value that a cas expects; nil means absent
+//	Result  *string  the value that a get or cas found; nil means absent
+//	Swapped bool     whether a cas replaced the value
+//	Outcome Outcome  such as [OutcomeOK]
+//	Call    int64    when the request was sent, in nanoseconds on a clock that all clients share
+//	Return  int64    when the reply or the timeout came
 type Operation = history.Op
 
 // A Kind is the type of an operation, such as a get or a put.

@@ -80,6 +80,9 @@ type startupStage struct {
 // node failed, the error includes the node's name, the cause and the tail of its log. A failed init or setup step is a
 // [*StepError].
 func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
+	if err := checkNotHelper(); err != nil {
+		return nil, err
+	}
 	cfg, err = cfg.withDefaults()
 	if err != nil {
 		return nil, err
@@ -452,6 +455,9 @@ func (c *Cluster) isGoingDown() bool {
 // Probe checks privileges and cgroups, and returns [errors.ErrUnsupported] if this host cannot run a cluster. The
 // requirements of particular faults are checked separately.
 func Probe(ctx context.Context) error {
+	if err := checkNotHelper(); err != nil {
+		return err
+	}
 	if err := checkPrivileges(); err != nil {
 		return err
 	}

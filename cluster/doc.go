@@ -12,8 +12,7 @@
 // and kills the target, ready_linux.go waits for it, leaders_linux.go follows the leader, and disk_linux.go sends disk
 // faults to pid 1.
 //
-// The supervisor starts its helper processes by executing [Config.Exe], which must call [InitMain] if its first
-// argument is "_init" and [ReaperMain] if it is "_reaper". The switch starts its link emulator likewise, with "_wire".
+// The supervisor starts its helper processes by executing [Config.Exe], which must call [RunHelper] first.
 //
 // If the supervisor is killed, the kernel kills each init process, and the namespaces and their mounts disappear with
 // the processes that held them. [ReaperMain] then removes the run's cgroups and its AppArmor namespace, and "brownout

@@ -24,17 +24,16 @@ func (sleepTarget) Status(context.Context, *cluster.Node) (cluster.Status, error
 // This program starts three nodes, each in namespaces of its own, and removes them again. It needs root.
 func Example() {
 	// A cluster executes this binary again, for each node's init process and for its cleanup process.
-	if len(os.Args) > 1 && os.Args[1] == "_init" {
-		os.Exit(cluster.InitMain(os.Args[2:]))
-	}
-	if len(os.Args) > 1 && os.Args[1] == "_reaper" {
-		os.Exit(cluster.ReaperMain(os.Args[2:]))
+	if code, isHelper := cluster.RunHelper(os.Args); isHelper {
+		os.Exit(code)
 	}
 
-	dir, err := os.MkdirTemp("/var/tmp", "example") // for the nodes' logs and data
+	dir, err := os.MkdirTemp("", "example") // for the nodes' logs and data
 	if err != nil {
 		log.Fatal(err)
 	}
+	defer os.RemoveAll(dir)
+
 	ctx := context.Background()
 	c, err := cluster.Up(ctx, cluster.Config{ID: "example", Dir: dir, Nodes: 3, Target: sleepTarget{}})
 	if err != nil {

@@ -22,21 +22,17 @@ import (
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/undo"
-	"brownout/internal/wire"
 )
 
 // TestMain lets the test binary be re-executed as a cluster's helper processes, as its target, and as a supervisor that
 // a test kills.
 func TestMain(m *testing.M) {
 	needs.DefaultTier()
+	if code, isHelper := RunHelper(os.Args); isHelper {
+		os.Exit(code)
+	}
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
-		case "_init":
-			os.Exit(InitMain(args))
-		case "_reaper":
-			os.Exit(ReaperMain(args))
-		case "_wire":
-			os.Exit(wire.Main(args))
 		case "_target":
 			os.Exit(targetMain(args))
 		case "_writer":

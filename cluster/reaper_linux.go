@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"time"
 
@@ -25,6 +26,7 @@ type reaper struct {
 	cmd     *exec.Cmd
 	pipe    *os.File // write end of the reaper's pipe; closed by stop or when this process dies
 	signals *os.File // has one byte for each signal that the reaper receives, and ends when the reaper exits
+	stderr  strings.Builder
 	exited  chan error
 }
 
@@ -57,6 +59,7 @@ func (r *reaper) start() error {
 	r.cmd.Dir = "/"
 	r.cmd.Env = []string{undo.RunEnvVar + "=" + r.owner.String()}
 	r.cmd.ExtraFiles = []*os.File{pipeEnd, signalsEnd}
+	r.cmd.Stderr = &r.stderr
 	// Start a new session, so that the reaper survives a kill of the supervisor's process group.
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := outputdir.StartWithDir(r.cmd, r.dir); err != nil {
@@ -78,10 +81,14 @@ func (r *reaper) stop(ctx context.Context) error {
 
 	select {
 	case err := <-r.exited:
-		if err != nil {
-			return fmt.Errorf("end reaper: %w", err)
+		if err == nil {
+			return nil
 		}
-		return nil
+		// The reaper is the first helper, so its last words tell a program that it does not serve its helpers.
+		if lastWords := strings.TrimSpace(r.stderr.String()); lastWords != "" {
+			return fmt.Errorf("end reaper: %w: %s", err, lastWords)
+		}
+		return fmt.Errorf("end reaper: %w", err)
 	case <-ctx.Done():
 		_ = r.cmd.Process.Kill()
 		return fmt.Errorf("end reaper: %w", context.Cause(ctx))

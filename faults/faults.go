@@ -1,5 +1,7 @@
 // Package faults injects faults into the nodes and links of a cluster, and verifies that they took effect.
 //
+// The package executes its program again for helper processes, so main must begin with [RunHelper].
+//
 // Related kinds of fault, such as all disk faults, form a family, and each family is a package below internal. Each
 // kind of fault is a row in its family's table. The row lists the providers that can inject the fault, in order of
 // preference, and a meter that measures it independently. A [Nemesis] schedules faults without knowing any family. This
@@ -13,6 +15,7 @@ package faults
 import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/nemesis"
+	"brownout/internal/run"
 )
 
 type (
@@ -48,6 +51,15 @@ type (
 	//
 	// scenarios.ParseFault makes a fault from the words of a command line.
 	Nemesis = nemesis.Nemesis
+	// An Event reports a step of a fault. Its main fields are:
+	//
+	//	T      int64   nanoseconds since [NewNemesis]
+	//	Type   string  such as "fault.fired", "fault.measured", "fault.healed" and "fault.verified"
+	//	Fault  string  the fault's id
+	//	Bit    string  in "fault.measured", "yes" if the fault took effect
+	//	Healed string  in "fault.verified", "yes" if its effect has ended
+	//	Text   string  the evidence, for people
+	Event = run.Event
 	// A Step is a part of a timeline that [Nemesis.StartStep] has started.
 	Step = nemesis.Step
 	// A Refusal is the error for a planned fault that no provider can inject.

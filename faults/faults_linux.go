@@ -15,13 +15,20 @@ import (
 	"brownout/faults/internal/net"
 	"brownout/faults/internal/tenant"
 	"brownout/faults/internal/trigger"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
+	"brownout/internal/sys/helpers"
 )
 
 type (
 	// A Bed is the environment in which a [Nemesis] injects faults: the cluster, and the run's clock, seed and event
-	// sink.
+	// sink. It is an alias, so go doc does not list its fields. Only the first is required:
+	//
+	//	Cluster *cluster.Cluster  the running cluster
+	//	Emit    func(Event)       receives each event, from one goroutine at a time
+	//	Seed    uint64            seeds the random choice of nodes
+	//	Exe     string            the program that serves the helpers with [RunHelper]; this one by default
 	Bed = fault.Bed
 
 	// A Place is an endpoint of a network path that [ProbePath] measures.
@@ -38,6 +45,12 @@ type (
 // resource limits and the configured link delays, and emits the verdicts. Faults that are started with [Nemesis.Add]
 // end when ctx ends, but the caller must still call [Nemesis.Close].
 func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
+	if bed.Clock == (clock.Clock{}) {
+		bed.Clock = clock.StartNow()
+	}
+	if bed.Emit == nil {
+		bed.Emit = func(Event) {}
+	}
 	bed.Emit = serializeCalls(bed.Emit)
 	b := fault.NewBench(bed, mechanismTable).WithFixes(fix.All)
 	b.Played = true
@@ -97,8 +110,21 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	return disk.MeasureOverhead(ctx, c)
 }
 
-// The functions below are the entry points of helper processes, for which brownout re-executes itself with a hidden
-// subcommand.
+// RunHelper is like [cluster.RunHelper], and also runs the helper processes of faults and their probes. A program that
+// uses this package must begin its main function with that call.
+func RunHelper(argv []string) (code int, isHelper bool) {
+	switch helpers.Name(argv) {
+	case "_spin":
+		return SpinMain(argv[2:]), true
+	case "_tenant":
+		return TenantMain(argv[2:]), true
+	case "_fileprobe":
+		return FileProbeMain(argv[2:]), true
+	case "_flood":
+		return FloodMain(argv[2:]), true
+	}
+	return cluster.RunHelper(argv)
+}
 
 // SpinMain is the main function of "brownout _spin", a busy loop that stands in for a node's load.
 func SpinMain(args []string) int { return cpu.SpinMain(args) }

@@ -21,29 +21,17 @@ import (
 	"brownout/internal/sys/netns"
 	"brownout/internal/target/kv"
 	"brownout/internal/undo"
-	"brownout/internal/wire"
 	"brownout/kvserver"
 )
 
 // TestMain lets the test binary be re-executed as each of brownout's helper processes.
 func TestMain(m *testing.M) {
 	needs.DefaultTier()
+	if code, isHelper := faults.RunHelper(os.Args); isHelper {
+		os.Exit(code)
+	}
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
-		case "_init":
-			os.Exit(cluster.InitMain(args))
-		case "_reaper":
-			os.Exit(cluster.ReaperMain(args))
-		case "_wire":
-			os.Exit(wire.Main(args))
-		case "_spin":
-			os.Exit(faults.SpinMain(args))
-		case "_fileprobe":
-			os.Exit(faults.FileProbeMain(args))
-		case "_tenant":
-			os.Exit(faults.TenantMain(args))
-		case "_flood":
-			os.Exit(faults.FloodMain(args))
 		case "_ok":
 			os.Exit(okTargetMain())
 		case "_garbage":

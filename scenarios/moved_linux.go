@@ -1,18 +1,31 @@
 package scenarios
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"hash/crc32"
 	"io"
+	"os"
+	"path/filepath"
 
 	"brownout/faults"
 	"brownout/internal/livecluster"
 	"brownout/internal/session"
+	"brownout/internal/session/helpermain"
+	"brownout/internal/sys/helpers"
 	"brownout/internal/target/kv"
 )
 
 // Aliases for types of the internal packages that execute runs and manage long-running clusters.
 type (
-	Options      = session.Options          // Options holds the options of [Run].
+	// Options holds the options of [Run]. It is an alias, so go doc does not list its fields. The main ones are:
+	//
+	//	Plan  *plan.Plan          required; from [Resolve]
+	//	Dir   string              required; the run directory, which must be empty or missing
+	//	ID    string              the run's name; by default that of Dir
+	//	Event func(faults.Event)  receives each event
+	Options      = session.Options
 	StartOptions = livecluster.StartOptions // StartOptions holds the options of [StartServer].
 	Remote       = livecluster.Remote       // Remote is a client that controls a running cluster.
 	// Captured counts the frames and bytes that [Capture] wrote, and the frames that it missed.
@@ -21,16 +34,35 @@ type (
 	NoPlaceError = livecluster.NoPlaceError
 )
 
-// Run runs a plan and records it in o.Dir, even after an error or an interrupt. It does not compute a verdict. An error
-// that matches [errors.ErrUnsupported] means that this host cannot run the plan.
+// RunHelper is like [faults.RunHelper], and also runs the load generator and kvserver. A program that calls [Run] or
+// [StartServer] must begin its main function with that call.
+func RunHelper(argv []string) (code int, isHelper bool) {
+	return helpermain.Run(argv, Entries{})
+}
+
+// Run runs a plan and records it in o.Dir, even after an error or an interrupt. It does not compute a verdict, as
+// package scenariotest and "brownout check" do. An error that matches [errors.ErrUnsupported] means that this host
+// cannot run the plan.
 func Run(ctx context.Context, o Options) error {
+	if err := helpers.CheckNotHelper(os.Args); err != nil {
+		return err
+	}
+
+	o.ID = cmp.Or(o.ID, filepath.Base(o.Dir))
+	o.Short = cmp.Or(o.Short, fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(o.ID+o.Dir))))
+	o.Exe = cmp.Or(o.Exe, "/proc/self/exe")
 	o.Locate = Locate
 	o.Entries = Entries{}
 	return session.Run(ctx, o)
 }
 
 // StartServer starts a long-running cluster in the background and returns when it is ready.
-func StartServer(ctx context.Context, o StartOptions) error { return livecluster.StartServer(ctx, o) }
+func StartServer(ctx context.Context, o StartOptions) error {
+	if err := helpers.CheckNotHelper(os.Args); err != nil {
+		return err
+	}
+	return livecluster.StartServer(ctx, o)
+}
 
 // ServeForeground runs a long-running cluster in this process until ctx ends or the cluster is stopped. It calls ready
 // once.

@@ -15,13 +15,11 @@ import (
 
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/dm"
+	"brownout/internal/sys/helpers"
 	"brownout/internal/sys/lsm"
 )
 
 var nativeEndian = binary.NativeEndian
-
-// helperSubcommands are the first arguments with which brownout starts its helper processes.
-var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up", "_command"}
 
 // FindLeftovers returns the resources that dead runs have left on the host, in the order in which they must be
 // reverted. It needs no journal: it looks for orphaned helper processes, and for cgroups, AppArmor namespaces, mounts,
@@ -169,8 +167,8 @@ func helperProcessRecord(pid int) (Record, bool) {
 	if err != nil {
 		return Record{}, false
 	}
-	argv := bytes.Split(args, []byte{0})
-	if len(argv) < 2 || !slices.Contains(helperSubcommands, string(argv[1])) {
+	argv := strings.Split(string(args), "\x00")
+	if helpers.Name(argv) == "" {
 		return Record{}, false
 	}
 	env, err := os.ReadFile(dir + "/environ")

@@ -18,6 +18,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/sys/helpers"
 	"brownout/internal/sys/netns"
 	"brownout/internal/undo"
 	"brownout/internal/workload"
@@ -26,18 +27,16 @@ import (
 // Main implements TestMain for a target's package. It lets the test binary also run as a cluster's helper processes and
 // as the load generator.
 func Main(m *testing.M, protocol string, d workload.Dialer) {
-	switch args := append(os.Args, ""); args[1] {
-	case "_load":
+	if helpers.Name(os.Args) == "_load" {
 		os.Exit(workload.Serve(func(name string) (workload.Dialer, error) {
 			if name != protocol {
 				return nil, fmt.Errorf("no client for %q", name)
 			}
 			return d, nil
 		}))
-	case "_init":
-		os.Exit(cluster.InitMain(os.Args[2:]))
-	case "_reaper":
-		os.Exit(cluster.ReaperMain(os.Args[2:]))
+	}
+	if code, isHelper := cluster.RunHelper(os.Args); isHelper {
+		os.Exit(code)
 	}
 	os.Exit(m.Run())
 }
