@@ -91,7 +91,13 @@ func (c *Chart) addCurve(style plot.Style, points Points) {
 }
 
 func (c *Chart) newPoint(p sweep.PlacedPoint) plot.Point {
-	point := plot.Point{X: p.X / c.XSize, Y: p.Mid / c.YSize, IsLowerBound: p.Bounds > 0, HasFailover: p.Failovers > 0}
+	point := plot.Point{
+		X:            p.X / c.XSize,
+		Y:            p.Mid / c.YSize,
+		IsLowerBound: p.Bounds > 0,
+		HasFailover:  p.Failovers > 0,
+		IsDisturbed:  p.Disturbed > 0,
+	}
 	if p.HasInterval() {
 		point.Low, point.High = p.Low/c.YSize, p.High/c.YSize
 	}

@@ -20,6 +20,7 @@ const Dir = "figures"
 const Caption = "From three trials on, a point is their mean, with its 95 % confidence interval (for a count of " +
 	"events, their range). A bar without a cap goes beyond the axis. With fewer trials, each has its own mark. " +
 	"An arrow marks a lower bound, as after timeouts, and a ring an election in at least one trial. " +
+	"A point is shaded if a busy host may have moved it. A hairline joins points more than ten times apart. " +
 	"Goodput counts the requests that were due during the fault and succeeded within their timeout. " +
 	"Downtime is the longest time in which reads or writes were due and none succeeded. " +
 	"Unless you ask for it, it is drawn as 0 below 250 ms, or below three times the baseline's p90."

@@ -113,11 +113,52 @@ func (l *layout) drawLine(surface canvas, index int) {
 		if p.HasFailover {
 			drawRing(surface, x, y)
 		}
+		if p.IsDisturbed {
+			drawShade(surface, x, y)
+		}
 	}
 
-	if (l.Categories == nil || line.JoinPoints) && len(path) > 1 {
-		surface.line(path, line.stroke(curveWidth))
+	if l.Categories == nil || line.JoinPoints {
+		l.joinPoints(surface, line, path)
 	}
+}
+
+// joinPoints draws a line through the positions in path, and only a hairline across each gap.
+func (l *layout) joinPoints(surface canvas, line Line, path [][2]float64) {
+	start := 0
+	for end := 1; end <= len(path); end++ {
+		if end < len(path) && !l.hasGapBefore(line, end) {
+			continue
+		}
+
+		if end-start > 1 {
+			surface.line(path[start:end], line.stroke(curveWidth))
+		}
+		if end < len(path) {
+			surface.line(path[end-1:end+1], line.hairline())
+		}
+		start = end
+	}
+}
+
+// hasGapBefore reports whether a point is so far from the previous one that the curve between them is unknown.
+func (c Chart) hasGapBefore(line Line, index int) bool {
+	const maxRatio = 10
+	if c.Categories != nil || index == 0 {
+		return false
+	}
+	a, b := line.Points[index-1].X, line.Points[index].X
+	return min(a, b) > 0 && max(a, b) > maxRatio*min(a, b)
+}
+
+func (s Style) hairline() strokeStyle {
+	return Style{Colour: s.Colour, Dashes: []float64{1, 3}}.stroke(0.7)
+}
+
+// drawShade marks the point at x and y as disturbed.
+func drawShade(surface canvas, x, y float64) {
+	const side = 15
+	surface.rect(x-side/2, y-side/2, side, side, Grey, 0.3)
 }
 
 // drawErrorBar draws a point's interval at x. An end beyond the axis gets no cap.

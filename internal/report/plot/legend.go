@@ -23,8 +23,12 @@ func (c Chart) legendEntries() (entries legend) {
 	}
 
 	var points []Point
+	hasGap := false
 	for _, line := range c.Lines {
 		points = append(points, line.Points...)
+		for i := range line.Points {
+			hasGap = hasGap || c.hasGapBefore(line, i)
+		}
 		add(line.Name, func(surface canvas, x, y float64) {
 			if c.Categories == nil || line.JoinPoints {
 				surface.line([][2]float64{{x - half, y}, {x + half, y}}, line.stroke(curveWidth))
@@ -41,6 +45,14 @@ func (c Chart) legendEntries() (entries legend) {
 	}
 	if slices.ContainsFunc(points, func(p Point) bool { return p.HasFailover }) {
 		add("Failover", drawRing)
+	}
+	if slices.ContainsFunc(points, func(p Point) bool { return p.IsDisturbed }) {
+		add("Busy host", drawShade)
+	}
+	if hasGap {
+		add("Not measured in between", func(surface canvas, x, y float64) {
+			surface.line([][2]float64{{x - half, y}, {x + half, y}}, Style{Colour: Grey}.hairline())
+		})
 	}
 	for _, t := range c.Thresholds {
 		add(t.Name, func(surface canvas, x, y float64) { t.drawBar(surface, x-half+3, x, x+half-3, y) })

@@ -104,6 +104,7 @@ type Point struct {
 	Trials          []float64 // if set, these values get the marks, and only the line passes through Y
 	IsLowerBound    bool
 	HasFailover     bool
+	IsDisturbed     bool // whether a busy host may have moved the value
 }
 
 // A Reference is a horizontal line across the chart, such as a limit or a control. The band from Low to High is its

@@ -83,3 +83,35 @@ func TestNarrowXAxisHasTicksOnBothSidesOfItsValues(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAHairlineJoinsPointsThatAreFarApart(t *testing.T) {
+	for _, tt := range []struct {
+		xs      []float64
+		wantGap bool
+	}{{[]float64{1, 10, 100}, false}, {[]float64{1, 2, 160, 200}, true}, {[]float64{0, 5}, false}} {
+		var line Line
+		for _, x := range tt.xs {
+			line.Points = append(line.Points, Point{X: x, Y: 1})
+		}
+		svg := Chart{Lines: []Line{line}}.SVG()
+
+		// The legend has a sample of the hairline.
+		hairlines := strings.Count(svg, `stroke-width="0.7"`)
+		if hasGap := hairlines == 2 && strings.Contains(svg, ">Not measured in between<"); hasGap != tt.wantGap {
+			t.Errorf("points at %v: %d hairlines in\n%s", tt.xs, hairlines, svg)
+		}
+	}
+}
+
+func TestDisturbedPointIsShaded(t *testing.T) {
+	draw := func(isDisturbed bool) string {
+		return Chart{Lines: []Line{{Points: []Point{{X: 1, Y: 1, IsDisturbed: isDisturbed}}}}}.SVG()
+	}
+	quiet, disturbed := draw(false), draw(true)
+
+	const pointAndLegend = 2
+	shades := strings.Count(disturbed, "<rect") - strings.Count(quiet, "<rect")
+	if shades != pointAndLegend || !strings.Contains(disturbed, ">Busy host<") {
+		t.Errorf("%d shades in\n%s", shades, disturbed)
+	}
+}
