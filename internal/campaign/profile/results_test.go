@@ -131,14 +131,15 @@ func TestTablesHaveNumbersOnlyWhereTheyWereMeasured(t *testing.T) {
 
 func TestProgressLineSummarizesATrial(t *testing.T) {
 	for want, observation := range map[string]Observation{
-		"5ms, goodput 100 %": {Metric: 5e6, Goodput: 1},
-		"80ms, goodput 60 %, over the limit, failover": {
-			Metric: 8e7, Goodput: 0.6, OverLimit: true, RescuedBy: ByFailover,
+		"5ms, goodput 131/s":                            {Metric: 5e6, Goodput: 1},
+		"80ms, goodput 131/s, over the limit, collapse": {Metric: 8e7, Goodput: 0.3, OverLimit: true},
+		"80ms, goodput 131/s, over the limit, failover": {
+			Metric: 8e7, Goodput: 0.3, OverLimit: true, RescuedBy: ByFailover,
 		},
 	} {
 		trial := sweep.Trial{Setting: plannedTrial{CellID: leaderDelay, intensity: 8}.setting()}
 		trial.Details, _ = json.Marshal(observation) // An Observation has only plain fields.
-		trial.Values = map[string]metric.Measurement{"p95": {Value: observation.Metric}}
+		trial.Values = map[string]metric.Measurement{"p95": {Value: observation.Metric}, "goodput": {Value: 131}}
 		got := strings.Join(strings.Fields(Settings{Limit: DefaultLimit}.Line(trial)), " ")
 		if got != "leader delay 8ms "+want {
 			t.Errorf("got %q, want %q", got, want)

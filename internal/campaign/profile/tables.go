@@ -163,7 +163,7 @@ func (s Settings) Line(trial sweep.Trial) string {
 	default:
 		facts = []string{
 			s.LimitMetric().FormatIn(trial),
-			"goodput " + quantity.ThreeDigits(quantity.RoundToDigits(100*observation.Goodput, 2)) + " %",
+			"goodput " + sweep.Goodput.FormatIn(trial),
 		}
 		if trial.LimitUnreached {
 			facts = append(facts, "not reached")
@@ -173,6 +173,8 @@ func (s Settings) Line(trial sweep.Trial) string {
 		}
 		if observation.RescuedBy == ByFailover {
 			facts = append(facts, "failover")
+		} else if observation.Goodput < CollapseGoodput {
+			facts = append(facts, "collapse")
 		}
 		if observation.OverLimitBy != "" || observation.CollapsedBy != "" {
 			facts = append(facts, "too few clients")
