@@ -119,11 +119,16 @@ func (r *Results) describeSetup(trials []sweep.Trial) {
 		if err != nil || run.ReadJSON(files, run.PlanFile, &p) != nil {
 			continue
 		}
+		manifest.Target.Disk.Filter = false // only some trials have it
 		r.Target = text.DescribeCluster(manifest.Target)
 		if stores := manifest.Target.Stores; stores != nil { // Only a run knows the installed version's defaults.
 			r.Stores = stores
 		}
-		r.Setup = text.ClusterSentences(&p) + " " + text.LoadSentences(&p)
+		r.Setup = text.ClusterSentences(&p) + " "
+		if !manifest.Target.Disk.SlowFS && slices.ContainsFunc(r.Cells, func(c Cell) bool { return c.Fault == "fsync" }) {
+			r.Setup += "In the trials that delayed fsyncs, a seccomp filter intercepted them. "
+		}
+		r.Setup += text.LoadSentences(&p)
 		if host := text.DescribeHardware(manifest.Host); !slices.Contains(r.Hosts, host) {
 			r.Hosts = append(r.Hosts, host)
 		}

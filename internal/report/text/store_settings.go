@@ -38,12 +38,12 @@ func storeSentences(store run.StoreSettings) []string {
 		}
 	}
 
-	sentences := []string{"Failure detector's timeout: " + describeDetector(store.Detector) + "."}
+	sentences := []string{"The failure detector's timeout is " + describeDetector(store.Detector) + "."}
 	if byBrownout != nil {
-		sentences = append(sentences, "Changed by brownout: "+strings.Join(byBrownout, ", ")+".")
+		sentences = append(sentences, "brownout sets "+strings.Join(byBrownout, ", ")+".")
 	}
 	if byScenario != nil {
-		sentences = append(sentences, "Changed by the scenario: "+strings.Join(byScenario, ", ")+".")
+		sentences = append(sentences, "The scenario sets "+strings.Join(byScenario, ", ")+".")
 	}
 	if len(store.Changed) == 0 {
 		sentences = append(sentences, "All settings are the store's defaults.")

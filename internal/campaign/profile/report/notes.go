@@ -51,23 +51,39 @@ func leftBehindNotes(r profile.Results) (notes []string) {
 	return notes
 }
 
-// setupSentences states the capacity, the failure detector, and the settings that are not the store's defaults.
+// setupSentences states the capacity, the routing, and the store's settings.
 func setupSentences(r profile.Results) (sentences []string) {
+	if r.Method == 0 {
+		return storeSentences(r)
+	}
+
+	for _, capacity := range describeCapacities(r) {
+		sentences = append(sentences, "Capacity: "+capacity+".")
+	}
+	if r.Endpoints != "" {
+		sentences = append(sentences, "Routing (workload.endpoints): "+r.Endpoints+".")
+	}
+	return append(sentences, storeSentences(r)...)
+}
+
+// describeCapacities returns the distinct capacities, since each shard has its own.
+func describeCapacities(r profile.Results) (capacities []string) {
+	for _, cell := range r.Cells {
+		capacity := profile.DescribeCapacity(cell.Capacity, cell.CapacityClients, cell.CapacityBound)
+		if cell.CapacityClients > 0 && !slices.Contains(capacities, capacity) {
+			capacities = append(capacities, capacity)
+		}
+	}
+	return capacities
+}
+
+// storeSentences states the failure detector, and the settings that are not the store's defaults.
+func storeSentences(r profile.Results) (sentences []string) {
 	if r.Method == 0 {
 		return []string{"An older brownout measured this profile. Its capacity is the throughput of a fixed pool, " +
 			"by default of 16 clients, and it does not record the store's timeouts and settings."}
 	}
 
-	for _, cell := range r.Cells { // Each shard has its own capacity.
-		capacity := profile.DescribeCapacity(cell.Capacity, cell.CapacityClients, cell.CapacityBound)
-		sentence := "Capacity: " + capacity + "."
-		if cell.CapacityClients > 0 && !slices.Contains(sentences, sentence) {
-			sentences = append(sentences, sentence)
-		}
-	}
-	if r.Endpoints != "" {
-		sentences = append(sentences, "Routing (workload.endpoints): "+r.Endpoints+".")
-	}
 	if r.EmulatesGC {
 		sentences = append(sentences, "GC pauses were emulated by freezing the node.")
 	}

@@ -41,9 +41,9 @@ type page struct {
 
 // A pageProfile holds the facts about one profile.
 type pageProfile struct {
-	Name, Facts, Methods string
-	Notes, Setup         []string
-	Findings             []pageLink
+	Name, Facts           string
+	Notes, Setup, Methods []string
+	Findings              []pageLink
 }
 
 type pageLink struct{ Text, Path string }
@@ -64,7 +64,7 @@ type pageRow struct {
 	ScenarioPath            string
 }
 
-// Write writes a profile's tables, page, figures and methods paragraph into dir.
+// Write writes a profile's tables, page, figures and methods into dir.
 func Write(dir string, r profile.Results) error {
 	header := theme.Header{Command: "profile", Name: r.Name, Headline: Headline(r), Label: "measured"}
 	if verdict := r.Verdict(); verdict != run.Pass {
@@ -97,7 +97,9 @@ func (p page) write(dir string, c profile.Comparison) error {
 	var paragraphs []string
 	for _, r := range c.Profiles {
 		p.Profiles = append(p.Profiles, newPageProfile(dir, r))
-		paragraphs = append(paragraphs, escape.Markdown(methods(r))+"\n")
+		for _, paragraph := range methods(r) {
+			paragraphs = append(paragraphs, escape.Markdown(paragraph)+"\n")
+		}
 	}
 	for _, id := range allCellIDs(c.Profiles) {
 		p.Cells = append(p.Cells, newPageCell(dir, c, id))

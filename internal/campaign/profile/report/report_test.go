@@ -271,13 +271,13 @@ func TestEveryOutputStatesTheDetectorAndTheChangedSettings(t *testing.T) {
 	for name, got := range map[string]string{
 		"screen":     Screen(r, 0),
 		"comparison": ComparisonScreen(profile.Compare([]profile.Results{exampleProfile(), r}), 0),
-		"methods":    methods(r),
+		"methods":    strings.Join(methods(r), " "),
 		"page":       strings.Join(newPageProfile("", r).Setup, " "),
 	} {
 		for _, want := range []string{
-			"timeout: 1s (wait; the store's default is 30s).",
-			"Changed by brownout: wait=1s (default 30s).",
-			"Changed by the scenario: conf=a 1; b 2.",
+			"timeout is 1s (wait; the store's default is 30s).",
+			"brownout sets wait=1s (default 30s).",
+			"The scenario sets conf=a 1; b 2.",
 		} {
 			if !strings.Contains(got, want) {
 				t.Errorf("the %s lacks %q:\n%s", name, want, got)

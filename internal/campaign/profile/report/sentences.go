@@ -285,15 +285,22 @@ func describeThreshold(fault profile.Fault, t profile.Threshold) string {
 	return formatThreshold(fault, t)
 }
 
-// methods returns a paragraph on how a profile was measured, for a paper.
-func methods(r profile.Results) string {
-	sentences := []string{
-		fmt.Sprintf("We profiled %s with brownout %s on %s.", r.Target, r.Version, strings.Join(r.Hosts, " and on ")),
+// methods returns the paragraphs of a paper's methods section: the setup, the trials and the statistics.
+func methods(r profile.Results) []string {
+	setup := slices.Concat([]string{
+		fmt.Sprintf("We used brownout %s on %s.", r.Version, strings.Join(r.Hosts, " and on ")),
+		"We profiled " + r.Target + ".",
 		r.Setup,
-		describeConditions(r) + ".",
-		strings.Join(slices.Concat(capacityDefinition(r), setupSentences(r), failoverNotes(r)), " "),
+	}, capacitySentences(r), storeSentences(r))
+
+	trials := slices.Concat([]string{
 		trialDefinition(r),
+		fmt.Sprintf("The fault lasted %s, and counted as tolerated if the clients met the limit %s.",
+			quantity.Duration(r.Hold), r.Limit),
 		goodputDefinition(r),
+	}, failoverNotes(r))
+
+	statistics := []string{
 		"A point of a curve is the mean of its trials, geometric for latency, with Student's 95 % interval.",
 		"A threshold is the intensity from which most trials show an effect, and was bracketed by bisection. Where " +
 			"the latency rose smoothly, the tolerated intensity comes from a line through the nearby latencies, with " +
@@ -301,9 +308,9 @@ func methods(r profile.Results) string {
 		fmt.Sprintf("%d of %d trials were valid.", r.ValidTrials, r.Trials),
 	}
 	for _, exclusion := range r.Exclusions {
-		sentences = append(sentences, fmt.Sprintf("We excluded %d for the reason “%s”.", exclusion.N, exclusion.Why))
+		statistics = append(statistics, fmt.Sprintf("We excluded %d for the reason “%s”.", exclusion.N, exclusion.Why))
 	}
-	return strings.Join(sentences, " ")
+	return []string{strings.Join(setup, " "), strings.Join(trials, " "), strings.Join(statistics, " ")}
 }
 
 // trialDefinition returns a sentence on how the trials ran.
@@ -329,10 +336,12 @@ func goodputDefinition(r profile.Results) string {
 	return definition + " A trial with a failover did not count as a collapse."
 }
 
-// capacityDefinition returns a sentence on how the capacity was searched for, or none if it was not.
-func capacityDefinition(r profile.Results) []string {
-	if !slices.ContainsFunc(r.Cells, func(c profile.Cell) bool { return c.CapacityClients > 0 }) {
+// capacitySentences defines the capacity, and states that of each shard. It returns nil if none was searched for.
+func capacitySentences(r profile.Results) []string {
+	capacities := describeCapacities(r)
+	if capacities == nil {
 		return nil
 	}
-	return []string{"Capacity is the throughput of a closed loop at which more clients no longer raised it."}
+	return []string{"The store's capacity was " + strings.Join(capacities, ", and in another shard ") +
+		". That is the throughput of a closed loop at which more clients no longer raised it."}
 }

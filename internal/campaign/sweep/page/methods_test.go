@@ -51,7 +51,7 @@ func TestMethodsParagraphDescribesClusterLoadAndFault(t *testing.T) {
 	for _, want := range []string{
 		"5 nodes of kvserver", "open loop at 120/s", "put 70%", "100 keys", "baseline 4s, fault 4s",
 		"disk.delay (on leader, add 10ms, op fsync) at the start of the fault phase, for 4s", "in all combinations",
-		"Failure detector's timeout: 1s to 3s",
+		"The failure detector's timeout is 1s to 3s",
 		"The limit “leader_changes > 0” refers to the leader changes in the fault phase.",
 	} {
 		if !strings.Contains(got, want) {
