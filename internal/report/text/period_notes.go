@@ -35,12 +35,21 @@ func LatencyTableNotes(r run.Result) (notes []string) {
 	return append(notes, LoadToolNotes(r)...)
 }
 
-// LatencyCaveats returns the [LatencyTableNotes] that limit what the table's figures show.
+// LatencyCaveats returns the notes that limit what the table's figures show.
 func LatencyCaveats(r run.Result) (notes []string) {
 	if disturbance := describeDisturbance(r); disturbance != "" {
 		notes = append(notes, disturbance)
 	}
+	if isRateAdjusted(r) {
+		notes = append(notes, adjustedRateNote)
+	}
 	return append(notes, LoadToolNotes(r)...)
+}
+
+const adjustedRateNote = "ok/s is adjusted for the chance of random arrivals"
+
+func isRateAdjusted(r run.Result) bool {
+	return slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].AdjustedRate > 0 })
 }
 
 // namePeriod names a timeline entry and those that overlap it, as in "f1 cpu.quota +f2,f3".

@@ -251,9 +251,8 @@ func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 	if requests := formatP99ByRequest(s.result); requests != "" {
 		s.printLine("  ", requests, rows)
 	}
-	isAdjusted := func(p run.Phase) bool { return p.Ops["all"].AdjustedRate > 0 }
-	if slices.ContainsFunc(s.result.Phases, isAdjusted) && s.density < densityNoHints {
-		s.printLine("  ", "ok/s is adjusted for the chance of random arrivals", rows)
+	if isRateAdjusted(s.result) && s.density < densityNoHints {
+		s.printLine("  ", adjustedRateNote, rows)
 	}
 	if origin := s.result.Load.Origin(); origin != "" {
 		s.printLine("  ", "source: "+origin, rows)

@@ -349,6 +349,9 @@ func printLatencyDetails(b *printer, r run.Result) {
 
 	if b.isMarkdown && hasReadsAndWrites(r) {
 		b.printNumbers(tabulate("Reads and writes", latencyColumns(r), latencyRows(r, true)))
+		if isRateAdjusted(r) {
+			b.printBullet("", adjustedRateNote+"; rate/s below is not")
+		}
 	}
 	b.printNumbers(tabulate("Latency", detailedColumns(r, b.isMarkdown), rows))
 
