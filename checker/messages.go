@@ -48,7 +48,8 @@ func (f messageFormatter) opName(o *op) string {
 	}
 	h := restoreSwap(*o.Op)
 	if f.shortNames {
-		return fmt.Sprintf("%s %d (%s)", h.Kind, o.ID, strings.TrimPrefix(node+", "+from+"s", ", "))
+		name := strings.TrimSpace(string(h.Kind) + " " + history.ShortID(o.ID))
+		return fmt.Sprintf("%s (%s)", name, strings.TrimPrefix(node+", "+from+"s", ", "))
 	}
 	name := fmt.Sprintf("client %d's %s", o.Client, h.Kind)
 	if f.names != nil {

@@ -1,7 +1,10 @@
 // Package history records client requests and their replies, and reads and writes history files.
 package history
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // An Outcome is the result of an operation as far as its client knows.
 type Outcome string
@@ -106,6 +109,15 @@ const CanaryIDBase = 300_000_000_000
 
 // OldLeaderIDBase is the offset of the IDs of the reads that go to a leader after another node has replaced it.
 const OldLeaderIDBase = 400_000_000_000
+
+// ShortID returns an operation's ID for a label. It is "" for extra requests and retries, whose IDs have 12 digits or
+// more.
+func ShortID(id int64) string {
+	if id >= BackgroundIDBase {
+		return ""
+	}
+	return strconv.FormatInt(id, 10)
+}
 
 // IsCanaryWrite reports whether id belongs to the write of a canary key.
 func IsCanaryWrite(id int64) bool { return CanaryIDBase <= id && id < OldLeaderIDBase }

@@ -16,7 +16,7 @@ func (c *CheckedBy) Note() string {
 	if c == nil {
 		return ""
 	}
-	return fmt.Sprintf(" (porcupine checked %d, brownout's block engine %d)", c.Porcupine, c.Blocks)
+	return fmt.Sprintf(" (porcupine checked %d, brownout's own checker %d)", c.Porcupine, c.Blocks)
 }
 
 // BriefNote is like [CheckedBy.Note], but leaves out brownout's own engine if porcupine decided all keys.
@@ -28,8 +28,10 @@ func (c *CheckedBy) BriefNote(keys int) string {
 		return "; porcupine checked all"
 	case c.Porcupine == 0:
 		return "; checked by brownout, not porcupine"
+	case c.Blocks >= keys:
+		return fmt.Sprintf("; porcupine checked %d of them, brownout's own checker the rest", c.Porcupine)
 	}
-	return fmt.Sprintf("; porcupine checked %d of them, brownout %d", c.Porcupine, c.Blocks)
+	return fmt.Sprintf("; porcupine checked %d of them, brownout's own checker %d", c.Porcupine, c.Blocks)
 }
 
 // A Disagreement is a key on which the two engines of the linearizability check gave opposite verdicts. That is a

@@ -22,7 +22,7 @@ const (
 )
 
 // errNotRecovered ends a run whose nodes had not recovered from one group of faults before the next was due.
-var errNotRecovered = errors.New("the nodes had not recovered at a checkpoint")
+var errNotRecovered = errors.New("the nodes did not recover from a fault, so no further one was injected")
 
 // checkRecovery waits until the store has recovered from a trial, which is one group of faults in a search. The store
 // has recovered if it serves the clients, and all replicas apply new writes and are equal.

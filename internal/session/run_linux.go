@@ -159,9 +159,12 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	// Continue after a consistency violation, so that the final reads still check whether the written data survived.
-	if err := s.runTimeline(ctx); isStopAtViolation(err) || errors.Is(err, errNotRecovered) {
+	switch err := s.runTimeline(ctx); {
+	case isStopAtViolation(err):
 		s.earlyEndErr = err
-	} else if err != nil {
+	case errors.Is(err, errNotRecovered):
+		s.earlyEndErr = errNotRecovered // without the name of the goroutine that noticed it
+	case err != nil:
 		return err
 	}
 	s.awaitCallTimeouts(ctx)

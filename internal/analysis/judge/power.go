@@ -102,7 +102,7 @@ func describePowerLossModel(faults []run.Fault) string {
 		return "this does not require names: synced: the default model loses the same data, " +
 			"as common file systems can" + files
 	case measured && defaultModelLoses:
-		return "the power loss discarded only what common file systems can lose (names: ordered)" + files
+		return "the power loss discarded only what common file systems can lose" + files
 	}
 	return ""
 }

@@ -54,7 +54,7 @@ func TestDataLossReportSaysWhetherItNeedsTheStrictPowerLossModel(t *testing.T) {
 		{
 			"the default model", run.Violation, run.WriteLost,
 			[]run.Fault{loss("ordered", 0, 1)},
-			"; the power loss discarded only what common file systems can lose (names: ordered); " +
+			"; the power loss discarded only what common file systems can lose; " +
 				"unsynced data was lost in n1:meta",
 		},
 		{
@@ -118,7 +118,7 @@ func TestNoteOnStrictPOSIXPowerLossIsOmittedIfNoGuaranteeWasBroken(t *testing.T)
 func TestPowerLossesAreDescribedTogether(t *testing.T) {
 	const (
 		gap     = "a POSIX compliance gap, not data loss on common file systems"
-		common  = "the power loss discarded only what common file systems can lose (names: ordered)"
+		common  = "the power loss discarded only what common file systems can lose"
 		mayStay = "only names: synced reverts a, but the default model loses other unsynced changes; " +
 			"if a run with names: ordered passes, this is " + gap
 	)

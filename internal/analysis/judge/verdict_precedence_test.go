@@ -271,7 +271,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 					map[string]any{"strict_only_n": 0.0, "default_lost_n": 1.0}),
 			},
 			run.Violation, run.WriteLost,
-			"lost; the power loss discarded only what common file systems can lose (names: ordered)",
+			"lost; the power loss discarded only what common file systems can lose",
 		},
 	} {
 		j := newPassingJudgement(t, tt.edits...)

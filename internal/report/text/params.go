@@ -16,7 +16,7 @@ import (
 func FormatRequested(kind string, params map[string]any) string {
 	var words []string
 	for _, key := range slices.Sorted(maps.Keys(params)) {
-		if params[key] == nil { // not measured
+		if isMeasured := params[key] != nil; !isMeasured || isFlagLeftOff(kind, key, params[key]) {
 			continue
 		}
 		words = append(words, formatParam(kind, key, params[key]))
@@ -24,8 +24,25 @@ func FormatRequested(kind string, params map[string]any) string {
 	return strings.Join(words, ", ")
 }
 
+// isFlagLeftOff reports whether a fault's parameter is false, as it is by default.
+func isFlagLeftOff(kind, key string, value any) bool {
+	fault, _ := plan.LookupKind(kind)
+	return value == false && slices.ContainsFunc(fault.Params, func(p plan.Param) bool {
+		return p.Key() == key && p.Default == "false"
+	})
+}
+
 // formatParam formats one parameter. A percentage of a fault says what it is a share of, instead of its name.
 func formatParam(kind, key string, value any) string {
+	switch {
+	case key == run.LimitUsageKey:
+		return fmt.Sprint(value)
+	case key == run.LimitReachedKey && value == true:
+		return "limit reached"
+	case key == run.LimitReachedKey:
+		return "limit not reached"
+	}
+
 	fault, _ := plan.LookupKind(kind)
 	i := slices.IndexFunc(fault.Params, func(p plan.Param) bool { return p.Key() == key && p.Phrase != "" })
 	if percent, isNumber := value.(float64); isNumber && i >= 0 {

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/selector"
 )
 
 // groupRepetitions groups items such as faults, so that all repetitions of one entry of the scenario's timeline are in
@@ -117,7 +118,7 @@ func faultLocation(f run.Fault) string {
 
 // wordsOf returns the sorted names in a description of links.
 func wordsOf(links string) []string {
-	return slices.Sorted(strings.FieldsFuncSeq(links, func(r rune) bool { return strings.ContainsRune(" ,|→↔", r) }))
+	return slices.Sorted(strings.FieldsFuncSeq(links, func(r rune) bool { return strings.ContainsRune(" ,;|→↔", r) }))
 }
 
 // describeLinkEnds names the senders and receivers of links, as in "n1 → n2,n3" or "n1 ↔ n2,n3".
@@ -134,6 +135,9 @@ func describeLinkEnds(links []run.Link) string {
 	slices.Sort(farSide)
 	senders, receivers = slices.Compact(senders), slices.Compact(receivers)
 	if !slices.Equal(senders, receivers) {
+		if slices.Contains(senders, selector.Client) && slices.Contains(receivers, selector.Client) {
+			return describeClientLinksApart(links)
+		}
 		return strings.Join(senders, ",") + " → " + strings.Join(receivers, ",")
 	}
 
@@ -144,6 +148,19 @@ func describeLinkEnds(links []run.Link) string {
 		return strings.Join(nearSide, ",") + " ↔ " + strings.Join(farSide, ",")
 	}
 	return quantity.Plural(len(links), "link") + " among " + strings.Join(receivers, ",")
+}
+
+// describeClientLinksApart names the links from the clients last, as in "n1 → client,n2,n3; client → n2,n3".
+func describeClientLinksApart(links []run.Link) string {
+	var fromNodes, fromClients []run.Link
+	for _, l := range links {
+		if l.From == selector.Client {
+			fromClients = append(fromClients, l)
+		} else {
+			fromNodes = append(fromNodes, l)
+		}
+	}
+	return describeLinkEnds(fromNodes) + "; " + describeLinkEnds(fromClients)
 }
 
 // unreachedLimitsNote returns a phrase such as "limit not reached: f1", or "".

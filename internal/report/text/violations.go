@@ -302,7 +302,7 @@ func opLabel(terms historyformat.Terminology, o *hist.Op) string {
 	if o.Client < 0 {
 		return formatValue(terms, o.Value, true) // the row's name already marks this as the initial value
 	}
-	out := fmt.Sprintf("%d %s", o.ID, terms.Kind(o))
+	out := joinNonEmpty(" ", hist.ShortID(o.ID), terms.Kind(o))
 	if o.Node != "" {
 		out += "@" + o.Node
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
@@ -45,6 +46,9 @@ func EventLine(e run.Event) string {
 		}
 		if d.Clients == 0 && d.RatePerS == 0 {
 			return "load       the load tool is running"
+		}
+		if d.RatePerS == 0 {
+			return "load       closed loop, " + quantity.Plural(d.Clients, "client")
 		}
 		return fmt.Sprintf("load       %.0f op/s", d.RatePerS)
 	case run.ToolExited, run.CheckRan:
