@@ -178,7 +178,8 @@ var diskKinds = []Kind{
 			{
 				Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"},
 				Doc: "the operations that the limit applies to. With `all`, all kinds of operations share one " +
-					"limit",
+					"limit. That includes buffered writes, which a real disk never sees, so 50 IOPS give etcd about " +
+					"10 writes a second. `op: fsync` limits only what waits for the disk",
 			},
 			fileParam,
 		},
