@@ -8,8 +8,11 @@ import (
 
 func TestLinksFromTheClientsAreNamedApart(t *testing.T) {
 	links := []run.Link{
-		{From: "n1", To: "n2"}, {From: "n1", To: "n3"}, {From: "n1", To: "client"},
-		{From: "client", To: "n2"}, {From: "client", To: "n3"},
+		{From: "n1", To: "n2"},
+		{From: "n1", To: "n3"},
+		{From: "n1", To: "client"},
+		{From: "client", To: "n2"},
+		{From: "client", To: "n3"},
 	}
 	if got, want := describeLinkEnds(links), "n1 → client,n2,n3; client → n2,n3"; got != want {
 		t.Errorf("got %q, want %q", got, want)
