@@ -12,6 +12,7 @@ import (
 
 	"brownout/cluster/internal/sandbox"
 	"brownout/internal/run"
+	"brownout/internal/sys/privileges"
 	"brownout/internal/sys/proc"
 )
 
@@ -203,7 +204,9 @@ func (n *Node) execute(ctx context.Context, t *targetProcess) error {
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startReplyTimeout, func() { cancel(context.Cause(ctx)) }) })()
 	r, err := b.call(replyCtx, sandbox.Request{Verb: sandbox.VerbStart, Run: &t.cmd, ClockOffset: offset})
-	if err != nil {
+	if r.IsDenied && privileges.IsClone3Denied() { // any other denial is about the store's program
+		return privileges.BlameConfinement(err)
+	} else if err != nil {
 		return err
 	}
 	for _, note := range r.Notes {

@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/netns"
 )
 
 // A Conn is a netlink socket inside one network namespace. It is safe for concurrent use; the kernel handles its
@@ -20,7 +21,12 @@ type Conn struct{ handle *netlink.Handle }
 
 // OpenIn opens a Conn inside the network namespace ns. The Conn keeps the namespace alive until it is closed.
 func OpenIn(ns *os.File) (*Conn, error) {
-	h, err := netlink.NewHandleAt(netns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
+	// netlink.NewHandleAt would hide the errno of a setns that a container's policy has refused.
+	var h *netlink.Handle
+	err := netns.Do(ns, func() (err error) {
+		h, err = netlink.NewHandle(unix.NETLINK_ROUTE)
+		return err
+	})
 	if err != nil {
 		return nil, fmt.Errorf("open netlink socket: %w", err)
 	}

@@ -15,6 +15,13 @@ import (
 // capability for it. podman's seccomp profile uses ENOSYS.
 func IsDenial(err error) bool { return errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.ENOSYS) }
 
+// IsClone3Denied reports whether this process may not call clone3, which starts a node's program inside its cgroup.
+// The seccomp profiles of older container runtimes do not know that call.
+func IsClone3Denied() bool {
+	_, _, errno := unix.RawSyscall(unix.SYS_CLONE3, 0, 0, 0) // the kernel rejects these arguments with EINVAL
+	return IsDenial(errno)
+}
+
 // ExplainDenial adds a remedy to an error that a container's policy may have caused. err must come from building a
 // cluster's switch or a sandbox, since a store's own program can be denied for other reasons.
 func ExplainDenial(err error) error {
