@@ -178,8 +178,8 @@ var diskKinds = []Kind{
 			{
 				Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"},
 				Doc: "the operations that the limit applies to. With `all`, all kinds of operations share one " +
-					"limit. That includes buffered writes, which a real disk never sees, so 50 IOPS give etcd about " +
-					"10 writes a second. `op: fsync` limits only what waits for the disk",
+					"limit. That includes buffered writes, which a real disk never sees, so 50 IOPS give one client of " +
+					"etcd about 12 writes a second. `op: fsync` limits only what waits for the disk",
 			},
 			fileParam,
 		},
