@@ -154,41 +154,53 @@ func describePlanLoad(l plan.Load) []string {
 	if l.Tool != nil {
 		return describePlannedTool(l.Tool)
 	}
-	rate := "open loop at " + quantity.PerSecond(l.Rate)
+
+	words := newLoadWords(l)
+	return append([]string{
+		joinNonEmpty(", ", words.workload, words.rate, words.clients, "endpoints "+l.Endpoints,
+			"timeout "+quantity.Duration(l.Timeout), words.retries),
+		fmt.Sprintf("%s; %s, %s values", words.mix, words.keys, quantity.Size(int64(l.ValueSize))),
+	}, describeHTTPRequests(l.HTTP)...)
+}
+
+// loadWords holds the phrases that describe a built-in load, for a plan's summary and for prose.
+type loadWords struct{ workload, rate, clients, retries, mix, keys string }
+
+func newLoadWords(l plan.Load) (words loadWords) {
+	percent := func(share float64) string { return quantity.ThreeDigits(100*share) + "%" }
+	words.workload = joinNonEmpty(", ", withLabel("workload ", l.Kind), formatSettings(l.Settings))
+
 	switch {
 	case l.Closed:
-		rate = "closed loop"
+		words.rate = "closed loop"
 	case l.OfMax > 0:
-		rate = "open loop at " + quantity.ThreeDigits(100*l.OfMax) + "% of the measured maximum"
+		words.rate = "open loop at " + percent(l.OfMax) + " of the measured maximum"
+	default:
+		words.rate = "open loop at " + quantity.PerSecond(l.Rate)
 	}
 	if l.Stratified {
-		rate += " with stratified arrivals"
+		words.rate += " with stratified arrivals"
 	}
-	var mix []string
-	for _, s := range l.Mix {
-		mix = append(mix, s.Kind+" "+quantity.ThreeDigits(100*s.P)+"%")
-	}
-	retries := ""
-	preloaded := ""
-	if share := func(v float64) string { return quantity.ThreeDigits(100*v) + "%" }; l.Retries > 0 {
-		retries = joinNonEmpty(", ", fmt.Sprint("retries ", l.Retries),
-			labelIfNonZero("backoff ", l.Backoff, quantity.Duration),
-			labelIfNonZero("jitter ", l.Jitter, share), labelIfNonZero("retry budget ", l.RetryBudget, share))
-	}
-	if l.Preload {
-		preloaded = ", preloaded"
-	}
-	clients := quantity.Plural(l.Clients, "client")
+
+	words.clients = quantity.Plural(l.Clients, "client")
 	if l.PoolSize() > l.Clients {
-		clients += fmt.Sprintf(" (up to %d)", l.PoolSize())
+		words.clients += fmt.Sprintf(" (up to %d)", l.PoolSize())
 	}
-	return append([]string{
-		joinNonEmpty(", ", withLabel("workload ", l.Kind), formatSettings(l.Settings), rate, clients,
-			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
-		fmt.Sprintf("%s; %s (%s), %s values",
-			strings.Join(mix, ", "), quantity.Plural(l.Keys, "key"), l.Dist+preloaded,
-			quantity.Size(int64(l.ValueSize))),
-	}, describeHTTPRequests(l.HTTP)...)
+	if l.Retries > 0 {
+		words.retries = joinNonEmpty(", ", fmt.Sprint("retries ", l.Retries),
+			labelIfNonZero("backoff ", l.Backoff, quantity.Duration),
+			labelIfNonZero("jitter ", l.Jitter, percent), labelIfNonZero("retry budget ", l.RetryBudget, percent))
+	}
+
+	for _, s := range l.Mix {
+		words.mix = joinNonEmpty(", ", words.mix, s.Kind+" "+percent(s.P))
+	}
+	distribution := l.Dist
+	if l.Preload {
+		distribution += ", preloaded"
+	}
+	words.keys = quantity.Plural(l.Keys, "key") + " (" + distribution + ")"
+	return words
 }
 
 // describeHTTPRequests describes the requests of an HTTP load, which may be nil.

@@ -57,7 +57,19 @@ func LoadSentences(p *plan.Plan) string {
 	if tool := p.Load.Tool; tool != nil {
 		return "The load came from the command " + strings.Join(describePlannedTool(tool), "; it was ") + "."
 	}
-	sentence := "The load was: " + strings.Join(describePlanLoad(p.Load), "; ") + "."
+
+	words := newLoadWords(p.Load)
+	article := "an "
+	if p.Load.Closed {
+		article = "a "
+	}
+	sentence := joinNonEmpty(" ",
+		"The load was "+article+words.rate+inParentheses(words.workload)+".",
+		fmt.Sprintf("It had %s, the routing “%s” and a timeout of %s%s.",
+			words.clients, p.Load.Endpoints, quantity.Duration(p.Load.Timeout), inParentheses(words.retries)),
+		fmt.Sprintf("Its operations (%s) used %s and values of %s.",
+			words.mix, words.keys, quantity.Size(int64(p.Load.ValueSize))),
+		listSentence("Its HTTP requests", describeHTTPRequests(p.Load.HTTP)))
 	if p.Load.Closed {
 		return sentence
 	}

@@ -288,8 +288,7 @@ func describeThreshold(fault profile.Fault, t profile.Threshold) string {
 // methods returns the paragraphs of a paper's methods section: the setup, the trials and the statistics.
 func methods(r profile.Results) []string {
 	setup := slices.Concat([]string{
-		fmt.Sprintf("We used brownout %s on %s.", r.Version, strings.Join(r.Hosts, " and on ")),
-		"We profiled " + r.Target + ".",
+		fmt.Sprintf("We profiled %s with brownout %s on %s.", r.Target, r.Version, strings.Join(r.Hosts, " and on ")),
 		r.Setup,
 	}, capacitySentences(r), storeSentences(r))
 
