@@ -260,7 +260,7 @@ func (l *Lab) AddFailedRecovery(all *Findings, st FailedRecovery, last Case, see
 	st.Call = CallsOf(last.Faults)
 	st.File, err = l.Write(last, fmt.Sprint("stuck-", len(all.FailedRecoveries)+1), seed, comment)
 	all.FailedRecoveries = append(all.FailedRecoveries, st)
-	l.Logf("the store did not recover: %s; logs: %s, plan: %s",
-		st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))
+	l.Logf("%s: %s; logs: %s, plan: %s",
+		nameFailure(noRecovery, st.StuckReplica), st.Why, filepath.Join(st.Run, run.NodesDir), cmp.Or(st.File, st.Run))
 	return err
 }

@@ -3,6 +3,7 @@ package search
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"brownout/internal/report/summary"
 	"brownout/internal/run"
@@ -39,6 +40,29 @@ func TestFailureNamesItsStuckReplicaFirst(t *testing.T) {
 		s := all.Summarize(Effort{Runs: 1, Tested: 1}, summary.Section{})
 		if s.Headline != "replica n2 is stuck" || !strings.HasPrefix(s.Reason, "n2 stays at 7") {
 			t.Errorf("%s: %s", s.Headline, s.Reason)
+		}
+	}
+}
+
+// A sourceTestbed returns the same short scenario for every case.
+type sourceTestbed struct{ Testbed }
+
+func (sourceTestbed) Source(Case, ...string) ([]byte, error) { return []byte("version: 1\n"), nil }
+
+func TestProgressNamesTheStuckReplicaOfAFailedRecovery(t *testing.T) {
+	for stuckReplica, want := range map[string]string{
+		"n2": "replica n2 is stuck: the reason;",
+		"":   "no recovery: the reason;",
+	} {
+		var logged string
+		lab := Lab{Testbed: sourceTestbed{}, progress: newProgress()}
+		lab.Dir = t.TempDir()
+		lab.Log = func(_ time.Duration, line string) { logged = line }
+
+		failure := FailedRecovery{Why: "the reason", StuckReplica: stuckReplica}
+		err := lab.AddFailedRecovery(&Findings{}, failure, Case{}, 1)
+		if err != nil || !strings.HasPrefix(logged, want) {
+			t.Errorf("logged %q, %v; want %q first", logged, err, want)
 		}
 	}
 }
