@@ -27,6 +27,10 @@ const (
 // deviation from the request was that the node restarted too late.
 const OnlyRestartLateKey = "only_restart_late"
 
+// UndoneByCPUUsageKey is the key in [Fault.Measured] for whether [CauseRemovedExternally] was only inferred from CPU
+// usage, which a busy host changes too. Older runs lack it.
+const UndoneByCPUUsageKey = "undone_by_cpu_usage"
+
 // Keys in [Fault.Measured] of a limit on bandwidth, CPU, disk or memory. Older runs have neither.
 const (
 	LimitReachedKey = "limit_reached" // whether any of the fault's nodes or links needed more than the limit

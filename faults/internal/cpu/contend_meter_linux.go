@@ -18,7 +18,7 @@ const (
 	// process gets a different CPU share than its weight implies.
 	weightSettleTime = 500 * time.Millisecond
 
-	// burnerUsageWindow is the shortest time over which Undone averages the CPU usage of the burners.
+	// burnerUsageWindow is the shortest time over which WrongCPUUsage averages the CPU usage of the burners.
 	burnerUsageWindow = 250 * time.Millisecond
 )
 
@@ -35,7 +35,7 @@ type contendMeter struct {
 	samples        []contendSample  // one for each node
 	isVerified     bool             // the latest verdict
 
-	// The remaining fields are the state of Undone.
+	// The remaining fields are the state of Undone and WrongCPUUsage.
 	confinement   membership.CgroupWatcher
 	escapeCheck   pacedCheck
 	burnerWindows []usageWindow // one for each node
@@ -254,15 +254,18 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 
 func (m *contendMeter) Close() error { return nil }
 
-// Undone returns a reason if the fault is no longer active: the nodes have left the CPUs of the burners, their CPU
-// weights have changed, or the burners use less than a quarter of the requested CPU time.
-func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
+// Undone returns a reason if the nodes have left the CPUs of the burners, or if their CPU weights have changed.
+func (m *contendMeter) Undone(context.Context, fault.Dose) string {
+	return m.escapeCheck.run(func() string { return m.confinement.Lost(m.nodes, "cpu", "cpuset") })
+}
+
+// WrongCPUUsage returns a reason if the burners use less than a quarter of the requested CPU time.
+func (m *contendMeter) WrongCPUUsage(d fault.Dose) (why string) {
 	settings, err := m.settingsOf(d)
 	if err != nil {
 		return ""
 	}
 
-	why := m.escapeCheck.run(func() string { return m.confinement.Lost(m.nodes, "cpu", "cpuset") })
 	for i, n := range m.nodes {
 		why = cmp.Or(why, m.checkBurnerUsage(n, settings, &m.burnerWindows[i]))
 	}

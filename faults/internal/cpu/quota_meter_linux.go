@@ -34,7 +34,7 @@ type quotaMeter struct {
 	otherQuotaCounts map[string]int // maps each node to the number of faults that limited it at baseline
 	samples          []quotaSample  // one for each node; nil before the first measurement
 
-	// The remaining fields are the state of Undone.
+	// The remaining fields are the state of Undone and WrongCPUUsage.
 	sawKernelQuota bool // whether Undone has found the quota in the kernel's bandwidth controller
 	confinement    membership.CgroupWatcher
 	escapeCheck    pacedCheck
@@ -198,7 +198,7 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 func (m *quotaMeter) Close() error { return nil }
 
 // Undone returns a reason if the kernel reports a higher quota than requested, or if a process has left its node's
-// cgroup. If a freezer enforces the quota, it checks the node's CPU usage instead of the kernel's quota.
+// cgroup.
 func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	var why string
 	for _, n := range m.nodes {
@@ -208,14 +208,14 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 }
 
 func (m *quotaMeter) revertedReason(n *cluster.Node, d fault.Dose) string {
-	requested, err := m.requestedQuota(n, d)
-	if err != nil || anyUnlimited(m.b.quotas.Timeline(n.Name()).At(time.Now())) {
+	requested, isLimited := m.currentQuota(n, d)
+	if !isLimited {
 		return ""
 	}
 
 	m.sawKernelQuota = m.sawKernelQuota || m.readKernelQuota(n) != nil
 	if !m.sawKernelQuota {
-		return m.checkFreezerQuota(n, requested)
+		return ""
 	}
 
 	now, err := n.Group().CPUQuota()
@@ -223,6 +223,26 @@ func (m *quotaMeter) revertedReason(n *cluster.Node, d fault.Dose) string {
 		return ""
 	}
 	return kernelQuotaRevertedReason(n.Name(), now, requested.percent)
+}
+
+// currentQuota returns the quota that a node should have now. It returns false while a fix has lifted the quota.
+func (m *quotaMeter) currentQuota(n *cluster.Node, d fault.Dose) (requested quota, isLimited bool) {
+	requested, err := m.requestedQuota(n, d)
+	return requested, err == nil && !anyUnlimited(m.b.quotas.Timeline(n.Name()).At(time.Now()))
+}
+
+// WrongCPUUsage returns a reason if a freezer enforces the quota, which cannot be read back, and a node exceeds it.
+func (m *quotaMeter) WrongCPUUsage(d fault.Dose) (why string) {
+	if m.sawKernelQuota {
+		return ""
+	}
+
+	for _, n := range m.nodes {
+		if requested, isLimited := m.currentQuota(n, d); isLimited {
+			why = cmp.Or(why, m.checkFreezerQuota(n, requested))
+		}
+	}
+	return why
 }
 
 // freezerUsageWindow is the minimum time over which a node's CPU usage is compared with a quota that a freezer

@@ -51,6 +51,14 @@ type UndoDetector interface {
 	Undone(ctx context.Context, d Dose) string
 }
 
+// A CPUUsageWatcher is a meter that infers from CPU usage that its fault is no longer active. That is weaker evidence
+// than an [UndoDetector]'s, because a busy host changes CPU usage too.
+type CPUUsageWatcher interface {
+	// WrongCPUUsage returns why the recent usage contradicts the fault at intensity d, or "". The goroutine that calls
+	// [UndoDetector.Undone] calls it.
+	WrongCPUUsage(d Dose) string
+}
+
 // A RecurringMeter is the meter of a periodic fault. A single check after the heal is not enough for such a fault,
 // because the check may fall between two occurrences.
 type RecurringMeter interface {

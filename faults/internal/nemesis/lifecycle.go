@@ -173,7 +173,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	c, _ := inj.(*profiledInjection)
 	h := n.publishHandle(activeCtx, l, a, inj)
 	go func() { observations <- n.measure(h.measureCtx, l, a, c); close(h.measureDone) }()
-	revertReason := n.startWatchdog(h.watchdogCtx, l, a, inj)
+	awaitReversal := n.startWatchdog(h.watchdogCtx, l, a, inj)
 	follow := make(chan bool, 1)
 	go func() { follow <- n.watchRole(activeCtx, l, a, end) }()
 	<-activeCtx.Done()
@@ -215,11 +215,12 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	if obs == nil {
 		obs = <-observations
 	}
-	if why := revertReason(); why != "" {
+	if reverted := awaitReversal(); reverted.why != "" {
 		obs.effect = run.EffectAbsent
-		obs.why = why + "; before that: " + obs.why
+		obs.why = reverted.why + "; before that: " + obs.why
 		obs.reverted = true
 		obs.values = run.CauseRemovedExternally.Mark(maps.Clone(obs.values))
+		obs.values[run.UndoneByCPUUsageKey] = reverted.isFromCPUUsage
 	} else if l.triggerWatch != nil && l.triggerWatch.blockTimedOut.Load() {
 		obs.effect = run.EffectAbsent
 		obs.why = "the injection took so long that the node continued past the event; " + obs.why

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"brownout/faults/internal/fault"
 )
@@ -15,60 +14,88 @@ const (
 	revertConfirmations = 2
 )
 
-// startWatchdog checks periodically, until ctx ends, whether another program has reverted an injected fault. The
-// returned function waits for the last check, and returns when and why the fault was reverted, or "" if it was not.
-func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) func() string {
-	c, _ := inj.(*profiledInjection)
-	var detectors []fault.UndoDetector
-	for _, x := range []any{a.meter, inj} {
-		if s, ok := x.(fault.UndoDetector); ok {
-			detectors = append(detectors, s)
+// A reversal is a watchdog's evidence that a fault is no longer active. It is zero if there is none.
+type reversal struct {
+	why            string
+	isFromCPUUsage bool // a busy host can cause such evidence too
+}
+
+// A watchdog detects that another program has reverted an injected fault.
+type watchdog struct {
+	detectors []fault.UndoDetector
+	cpuUsage  fault.CPUUsageWatcher // nil if the meter is none
+}
+
+func newWatchdog(meter fault.Meter, inj fault.Injection) (w watchdog) {
+	for _, x := range []any{meter, inj} {
+		if detector, ok := x.(fault.UndoDetector); ok {
+			w.detectors = append(w.detectors, detector)
 		}
 	}
-	if detectors == nil {
-		return func() string { return "" }
+	w.cpuUsage, _ = meter.(fault.CPUUsageWatcher)
+	return w
+}
+
+// check looks at the fault once, and returns the strongest evidence that it was reverted.
+func (w watchdog) check(ctx context.Context, d fault.Dose) reversal {
+	why := ""
+	for _, detector := range w.detectors {
+		why = cmp.Or(why, detector.Undone(ctx, d))
 	}
+
+	if why == "" && w.cpuUsage != nil {
+		why = w.cpuUsage.WrongCPUUsage(d)
+		return reversal{why: why, isFromCPUUsage: why != ""}
+	}
+	return reversal{why: why}
+}
+
+// startWatchdog checks periodically, until ctx ends, whether another program has reverted an injected fault. The
+// returned function waits for the last check, and returns when and why the fault was reverted.
+func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) func() reversal {
+	w := newWatchdog(a.meter, inj)
+	if w.detectors == nil && w.cpuUsage == nil {
+		return func() reversal { return reversal{} }
+	}
+
+	profiled, _ := inj.(*profiledInjection)
 	began := n.clock.Now()
-	var message atomic.Pointer[string]
+	var confirmed reversal
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for revertedChecks := 0; fault.Sleep(ctx, cmp.Or(n.WatchInterval, fault.WatchInterval)); {
 			params := l.Params
-			if c != nil {
+			if profiled != nil {
 				var ok bool
-				if params, ok = c.peakParams(); !ok {
+				if params, ok = profiled.peakParams(); !ok {
 					revertedChecks = 0
 					continue
 				}
 			}
+
 			now := n.clock.Now()
-			why := ""
-			for _, s := range detectors {
-				why = cmp.Or(why, s.Undone(ctx, params))
-			}
+			found := w.check(ctx, params)
 			if ctx.Err() != nil { // the fault may have been healed during the check
 				return
 			}
-			if why == "" {
+			if found.why == "" {
 				revertedChecks = 0
 				continue
 			}
+
 			revertedChecks++
 			if revertedChecks == revertConfirmations {
-				text := fmt.Sprintf("undone by another program %s after it began: %s",
-					fault.FormatDuration(now-began), why)
-				message.Store(&text)
+				confirmed = found
+				confirmed.why = fmt.Sprintf("undone by another program %s after it began: %s",
+					fault.FormatDuration(now-began), found.why)
 				return
 			}
 		}
 	}()
-	return func() string {
+	return func() reversal {
 		<-done
-		if s := message.Load(); s != nil {
-			return *s
-		}
-		return ""
+		return confirmed
 	}
 }
 

@@ -101,6 +101,51 @@ func TestFaultUndoneByAnotherProgramIsDetectedAfterALeaderChange(t *testing.T) {
 	})
 }
 
+// A scriptedWatchMeter gives a watchdog fixed answers.
+type scriptedWatchMeter struct {
+	*fakeMeter
+	undone, wrongUsage string
+}
+
+func (m scriptedWatchMeter) Undone(context.Context, fault.Dose) string { return m.undone }
+func (m scriptedWatchMeter) WrongCPUUsage(fault.Dose) string           { return m.wrongUsage }
+
+func TestReversalRecordsWhetherOnlyCPUUsageShowedIt(t *testing.T) {
+	for _, tt := range []struct {
+		name, undone, wrongUsage string
+		want                     any
+	}{
+		{"still active", "", "", nil},
+		{"read back", "no limit", "", false},
+		{"inferred", "", "idle burners", true},
+		{"both", "no limit", "idle burners", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newFakeEnv()
+				s.newMeter = func(string) fault.Meter {
+					return scriptedWatchMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.undone, tt.wrongUsage}
+				}
+				f := plan.Fault{ID: "f1", Kind: "cpu.steal", On: "n1", Start: second, End: 3 * second, Params: plan.Params{}}
+
+				recorder, err := runFaults(t, s, t.Context(), f)
+				if err != nil {
+					t.Fatal(err)
+				}
+				var got any
+				for _, e := range recorder.events {
+					if e.Type == run.FaultMeasured {
+						got = e.Measured[run.UndoneByCPUUsageKey]
+					}
+				}
+				if got != tt.want {
+					t.Errorf("%s = %v, want %v", run.UndoneByCPUUsageKey, got, tt.want)
+				}
+			})
+		})
+	}
+}
+
 // A helperInjection is an injection whose helper processes exit at a given time.
 type helperInjection struct {
 	fault.Injection

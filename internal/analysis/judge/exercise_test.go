@@ -67,15 +67,18 @@ func TestCleanHistoryIsNoPassIfTheHostKeptTheStoreFromServing(t *testing.T) {
 
 func TestBusyHostIsNoProgramThatRemovedACPUFault(t *testing.T) {
 	for _, tt := range []struct {
-		kind  string
-		share float64
-		want  run.Cause
+		kind       string
+		share      float64
+		byCPUUsage any // nil in an older run
+		want       run.Cause
 	}{
-		{"cpu.contend", 0.5, run.CauseProbeStarved},
-		{"cpu.contend", 0.4, run.CauseRemovedExternally},
-		{"net.delay", 0.9, run.CauseRemovedExternally},
+		{"cpu.contend", 0.5, true, run.CauseProbeStarved},
+		{"cpu.contend", 0.5, nil, run.CauseProbeStarved},
+		{"cpu.contend", 0.4, true, run.CauseRemovedExternally},
+		{"cpu.quota", 0.9, false, run.CauseRemovedExternally},
+		{"net.delay", 0.9, nil, run.CauseRemovedExternally},
 	} {
-		removed := run.CauseRemovedExternally.Mark(map[string]any{})
+		removed := run.CauseRemovedExternally.Mark(map[string]any{run.UndoneByCPUUsageKey: tt.byCPUUsage})
 		j := newPassingJudgement(t, withQuota(tt.share), withHealedFault(tt.kind, run.EffectAbsent, removed))
 
 		experiment.BlameHostForCPUFaults(j.rec, j.res.Faults)

@@ -100,15 +100,16 @@ func unservedShare(rec *record.Record, period run.Span) (share float64, what str
 	return requests.unserved / max(requests.all, 1), "requests"
 }
 
-// BlameHostForCPUFaults names the host as the reason why a fault that competes for CPU time was not verified. Its meter
-// cannot tell busy neighbours from a program that removes the fault.
+// BlameHostForCPUFaults names the host as the reason why a fault that competes for CPU time was not verified. CPU usage
+// alone cannot tell busy neighbours from a program that removes the fault.
 func BlameHostForCPUFaults(rec *record.Record, faults []run.Fault) {
 	others := rec.Interference().Only(interference.OtherPrograms, interference.Quota)
 	for i := range faults {
 		f := &faults[i]
 		span := run.Span{Start: f.Start, End: f.End}
 		isOnCPU := plan.SubsystemOf(f.Kind) == plan.SubsystemCPU
-		if !isOnCPU || f.Bit == run.EffectVerified || !interference.Dominates(others.LostShare(span)) {
+		isRemovalCertain := f.Measured[run.UndoneByCPUUsageKey] == false
+		if !isOnCPU || f.Bit == run.EffectVerified || isRemovalCertain || !interference.Dominates(others.LostShare(span)) {
 			continue
 		}
 
