@@ -62,6 +62,7 @@ func (p saboteur) writeNodeCgroup(file, value string) error {
 func (p saboteur) writeRunCgroup(file, value string) error {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s", root, p.cmd.Process.Pid, file))
+		files = slices.DeleteFunc(files, func(path string) bool { return strings.Contains(path, "/bo-supervisor-") })
 		if len(files) > 0 {
 			return os.WriteFile(files[0], []byte(value), 0)
 		}
