@@ -29,10 +29,6 @@ func ResolveBrief(s *Scenario, seed uint64, version string) (*plan.Plan, error) 
 	})
 }
 
-// describeNoOps returns an empty list of operations. It replaces the slow workload.Describe where the operations of a
-// plan are not needed.
-func describeNoOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
-
 // resolve implements [Resolve]. describe computes the plan's list and hash of the generated operations.
 func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, uint64) plan.Ops) (*plan.Plan, error) {
 	full := *s

@@ -16,6 +16,10 @@ import (
 	"brownout/internal/workload"
 )
 
+// describeNoOps returns an empty list of operations. It replaces the slow workload.Describe where the operations of a
+// plan are not needed.
+func describeNoOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
+
 var updateGolden = flag.Bool("update", false, "write the golden files")
 
 func mustParse(t testing.TB, src string) *Scenario {
