@@ -95,10 +95,10 @@ func newImageBuffer(size int64) []byte {
 	return make([]byte, size)
 }
 
-// release allows the reuse of the image's data.
-func (i beforeImage) release() {
-	if len(i.data) == blockSize {
-		blockBuffers.Put((*[blockSize]byte)(i.data))
+// releaseImageBuffer allows the reuse of a buffer from newImageBuffer.
+func releaseImageBuffer(data []byte) {
+	if len(data) == blockSize {
+		blockBuffers.Put((*[blockSize]byte)(data))
 	}
 }
 
@@ -168,18 +168,30 @@ func (j *journal) applyChange(c contentChange, f func() (int, error)) (int, erro
 	case !c.isWrite:
 		return u.applyResize(c, f)
 	}
-	before := make([]byte, max(min(c.end, st.Size)-c.off, 0))
-	if _, err := readFull(u.fd, before, c.off); err != nil {
+
+	before := newImageBuffer(max(min(c.end, st.Size)-c.off, 0))
+	read, err := readFull(u.fd, before, c.off)
+	if err != nil {
 		return 0, err
 	}
+	clear(before[read:])
+
 	n, err := f()
 	if n > 0 {
-		u.lastWrite = &writeRecord{
+		u.replaceLastWrite(&writeRecord{
 			gen: g, off: c.off, end: c.off + int64(n), overwritten: before,
 			sizeWithoutWrite: st.Size, continuesCall: c.continuesCall,
-		}
+		})
 	}
 	return n, err
+}
+
+// replaceLastWrite sets the file's last write to w, which may be nil, and recycles the previous write's buffer.
+func (d *dirtyFile) replaceLastWrite(w *writeRecord) {
+	if d.lastWrite != nil {
+		releaseImageBuffer(d.lastWrite.overwritten)
+	}
+	d.lastWrite = w
 }
 
 // lockFile returns the locked record of the file that c changes, and creates the record if there is none.
@@ -246,10 +258,10 @@ func (j *journal) dropGenerations(u *dirtyFile, n int) (freed int64) {
 	for _, g := range u.generations[:n] {
 		for _, m := range g.beforeImages {
 			freed += int64(len(m.data))
-			m.release()
+			releaseImageBuffer(m.data)
 		}
 		if u.lastWrite != nil && u.lastWrite.gen == g {
-			u.lastWrite = nil
+			u.replaceLastWrite(nil)
 		}
 	}
 	if u.nodeOwned && n > 0 {
@@ -312,7 +324,7 @@ func (d *dirtyFile) applyResize(c contentChange, f func() (int, error)) (int, er
 	switch w := d.lastWrite; {
 	case w == nil || err != nil:
 	case c.off < w.end && c.end > w.off, unix.Fstat(d.fd, &st) != nil, st.Size < w.end:
-		d.lastWrite = nil
+		d.replaceLastWrite(nil)
 	default:
 		w.sizeWithoutWrite = st.Size
 	}
