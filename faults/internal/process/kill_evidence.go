@@ -24,6 +24,9 @@ const (
 // maxPortOpenAfterExit is how long a node's port may still seem open after its exit: ten samples of the port.
 const maxPortOpenAfterExit = 20 * time.Millisecond
 
+// maxPromptExit is how long a killed node may take to exit before the report mentions that time.
+const maxPromptExit = time.Second
+
 // killSamples are the observations of a fault that takes nodes down.
 type killSamples struct {
 	RestartDelay time.Duration // the requested downtime; 0 if it lasts until the heal
@@ -84,6 +87,8 @@ func judgeKill(s killSamples, d fault.Dose) (fault.Reading, fault.Answer, error)
 
 	if s.GracePeriod > 0 {
 		f.describeShutdown(s.Nodes, s.GracePeriod)
+	} else {
+		f.describeSlowExits(s.Nodes)
 	}
 	if s.MustBeSilent {
 		f.checkSilence(s.Nodes)
@@ -152,6 +157,16 @@ func (f *killFindings) checkDowntime(n killedNode, want time.Duration) {
 	}
 	if tooLong {
 		f.lateRestarts++
+	}
+}
+
+// describeSlowExits reports the nodes that were stuck in the kernel when they were killed. Until such a node exits, its
+// connections hang instead of being refused, and its downtime has not begun.
+func (f *killFindings) describeSlowExits(nodes []killedNode) {
+	for _, n := range nodes {
+		if n.ShutdownTime > maxPromptExit {
+			f.addSummary("%s took %s to exit", n.Name, fault.FormatDuration(n.ShutdownTime))
+		}
 	}
 }
 

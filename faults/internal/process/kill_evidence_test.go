@@ -35,6 +35,7 @@ func TestKillEndsEveryProcessAndClosesThePort(t *testing.T) {
 				"shutdown_ns": nil, "syn_n": nil, "new_addresses_n": nil,
 			}),
 		},
+		{"a slow exit", killOf(dead, killedNode{OldProcesses: 1, ShutdownTime: 3700 * ms}), yes("n2 took 3.7s to exit")},
 		{"already down", killOf(killedNode{}), yes("").with(values{"n": 1})},
 		{
 			"no effect on one node", killOf(dead, killedNode{OldProcesses: 1, AlivePIDs: []int{7}}),
