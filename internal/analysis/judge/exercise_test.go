@@ -86,6 +86,13 @@ func TestBusyHostIsNoProgramThatRemovedACPUFault(t *testing.T) {
 	}
 }
 
+func TestBusyHostLeavesAVerifiedCPUFaultVerified(t *testing.T) {
+	j := newPassingJudgement(t, withQuota(0.9), withHealedFault("cpu.quota", run.EffectVerified, nil))
+
+	experiment.BlameHostForCPUFaults(j.rec, j.res.Faults)
+	judgetest.AssertEqual(t, "effect", j.res.Faults[0].Bit, run.EffectVerified)
+}
+
 func TestLimitOnDowntimeNamesItsPeriodAndALongerOutage(t *testing.T) {
 	for text, wantPeriod := range map[string]string{"downtime < 3s": "in fault", "downtime in baseline < 3s": ""} {
 		j, expectation := newTwoPhaseJudgement(t, text, func(o *history.Op) {
