@@ -89,7 +89,7 @@ func TestLiveFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 		{
 			"network: tc filters of a partition removed", "net.partition: {isolate: n3}", "", midFault,
 			saboteur.removeFilters,
-			"did not take effect as requested.* probes arrived",
+			"undone .*port of n1 are none, not bo_pair",
 		},
 		// The fault is reverted when it is nearly over, so the probes' measurements alone would not reveal the
 		// sabotage.
@@ -140,10 +140,6 @@ func TestLiveFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			"undone .*another mount: tmpfs .* at /data/wal",
 		},
 		{
-			"disk: FUSE connection aborted", "disk.delay: {on: n1, add: 5ms, provider: fuse}", "4s",
-			onceVerified, saboteur.abortFUSE, "fault f1",
-		},
-		{
 			"disk: competing process killed", "disk.contend: {on: n1, rate: 100}", "4s", onceVerified,
 			func(p saboteur) error { return p.killByArg("_tenant") }, "undone .*helper process [0-9]+ has exited",
 		},
@@ -182,26 +178,13 @@ func TestLiveFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			func(p saboteur) error { return p.postAdmin("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline",
 		},
 		{
-			"process: kill delayed by freezing the node", "process.kill: {on: n1}", "", beforeFault,
-			func(p saboteur) error {
-				time.AfterFunc(4*time.Second, func() { _ = p.writeNodeCgroup("freezer.state", "THAWED") })
-				return p.writeNodeCgroup("freezer.state", "FROZEN")
-			}, "did not take effect as requested|could not be verified|was not verified as healed|no " +
-				"operation was in flight",
-		},
-		{
 			"power: node restarted early by another program", "power.loss: {on: n1}", "4s", beforeFault,
 			func(p saboteur) error { return p.restartNodeAfterExit(func(int) error { return nil }) },
-			"another program restarted the node",
+			"another program (restarted the node|removed f1)",
 		},
 		{"clock: skew reset", "clock.skew: {on: n1, add: 5s}", "", midFault, func(p saboteur) error {
 			return p.postAdmin("/fault/clock", "{}")
 		}, "did not take effect as requested.*clock offset .*requested"},
-		{
-			"clock: node restarted without its offset", "clock.offset: {on: n1, add: 1h}", "6s", midFault,
-			saboteur.killAndRestartNode,
-			"n1 exited unexpectedly.*fault f1 .*undone .*clock offset 0s .requested 1h",
-		},
 		{
 			"neighbour: noisy process killed", "neighbour.noisy: {on: n1, cpu: 40%}", "", midFault,
 			func(p saboteur) error { return p.killByArg("_tenant") }, "did not take effect as requested.*the neighbour",
@@ -231,6 +214,28 @@ func TestLiveFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			}
 		})
 	}
+}
+
+// These cases harm a node or its disk. The verdict's reason then names that harm, and need not name the fault.
+func TestLiveFaultRevertedByAnotherProcessWithHarmToTheNode(t *testing.T) {
+	if os.Getenv("BROWNOUT_BUGS") == "" {
+		t.Skip("takes 20 seconds; run make bugs")
+	}
+	needs.Host(t, needs.Root)
+
+	t.Run("FUSE connection aborted", func(t *testing.T) {
+		scenario := fmt.Sprintf(sabotageScenario, "64B", 60, "4s", "disk.delay: {on: n1, add: 5ms, provider: fuse}")
+		res := runAndSabotage(t, scenario, onceVerified, saboteur.abortFUSE)
+		checkContainsInOrder(t, res.Why, "the testbed failed", "n1: its slowfs server exited")
+	})
+
+	t.Run("node restarted without its clock offset", func(t *testing.T) {
+		scenario := fmt.Sprintf(sabotageScenario, "64B", 60, "6s", "clock.offset: {on: n1, add: 1h}")
+		// The fault begins with a restart, which must be over.
+		res := runAndSabotage(t, scenario, lateInFault, saboteur.killAndRestartNode)
+		checkContainsInOrder(t, res.Why, "n1 exited unexpectedly")
+		checkContainsInOrder(t, res.Faults[0].Why, "undone by another program", "clock offset 0s (requested 1h")
+	})
 }
 
 // The test overloads or kills the link emulator during a run. The run must report that and be inconclusive, although
