@@ -29,15 +29,20 @@ func serveReplica() {
 
 	var leads atomic.Bool
 	leaderIsUp := make(chan struct{})
-	noteCopy := sync.OnceFunc(func() { close(leaderIsUp) })
-	go func() {
+	noteLeader := sync.OnceFunc(func() { close(leaderIsUp) })
+	awaitTurnAndLead := func() {
 		for _, address := range addresses[:index] {
 			<-leaderIsUp
 			awaitExit(address)
 		}
 		leads.Store(true)
 		log.Printf("became leader in term %d", index+1)
-	}()
+	}
+	if index == 0 {
+		awaitTurnAndLead() // before it answers any request
+	} else {
+		go awaitTurnAndLead()
+	}
 
 	var values sync.Map
 	http.HandleFunc("GET /{key}", func(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +55,9 @@ func serveReplica() {
 	http.HandleFunc("POST /{key}", func(_ http.ResponseWriter, r *http.Request) {
 		value, _ := io.ReadAll(r.Body)
 		values.Store(r.PathValue("key"), value)
-		noteCopy()
+		if r.URL.Query().Get("leads") == "true" { // A follower's copy may come before the leader listens.
+			noteLeader()
+		}
 	})
 
 	var oneWrite sync.Mutex
@@ -64,7 +71,8 @@ func serveReplica() {
 		oneWrite.Lock()
 		defer oneWrite.Unlock()
 		if os.Getenv("COPIES") != "none" {
-			sendCopies(slices.Delete(slices.Clone(addresses), index, index+1), r.URL.Path, value)
+			others := slices.Delete(slices.Clone(addresses), index, index+1)
+			sendCopies(others, r.URL.Path+"?leads="+strconv.FormatBool(leads.Load()), value)
 		}
 		values.Store(r.PathValue("key"), value)
 	})
