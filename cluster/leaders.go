@@ -118,6 +118,8 @@ func (g ReplicaGroup) Agreed() bool {
 			}
 		case s.Role != "" && s.Leader == "":
 			return false
+		case deniesLeadership(g.Statuses, s.Leader, s.Term):
+			return false // A node that wins while it answers can name itself, and still report its earlier role.
 		default:
 			named[s.Leader] = true
 		}

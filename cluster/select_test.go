@@ -162,6 +162,10 @@ func TestAllNodesMustAgreeOnOneLeader(t *testing.T) {
 		}(), false},
 		{"one node does not respond", withStatus(fiveNodeStatuses(), 4, Status{Err: errors.New("refused")}), false},
 		{"no leader has been elected", []Status{{Node: "n1", Ready: true, Role: RoleFollower}}, false},
+		{"the named leader still reports that it is a candidate", []Status{
+			{Node: "n1", Ready: true, Role: RoleCandidate, Leader: "n1", Term: 2},
+			{Node: "n2", Ready: true, Role: RoleFollower, Leader: "n1", Term: 2},
+		}, false},
 		{"ready nodes without roles agree", []Status{{Node: "n1", Ready: true}, {Node: "n2", Ready: true}}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
