@@ -233,7 +233,7 @@ func awaitRunEvent(t *testing.T, dir string, what run.EventType) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("no event %s: %v", what, err)
+			t.Fatalf("no event %s (%v); the last events:\n%s", what, err, b[max(0, len(b)-4000):])
 		}
 	}
 }
@@ -312,6 +312,12 @@ func startOnTerminal(t *testing.T, dir, env string, args ...string) (person *ter
 		t.Fatal(err)
 	}
 	person = newTerminalUser(master)
+	t.Cleanup(func() {
+		if t.Failed() {
+			screen := ansi.Strip(person.text())
+			t.Logf("the end of the terminal's output:\n%s", screen[max(0, len(screen)-4000):])
+		}
+	})
 	return person, func() int {
 		_ = cmd.Wait()
 		at := len(person.text())
