@@ -64,8 +64,9 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 }
 
 func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	minInterval := m.bench.Cluster.SampleInterval(time.Millisecond)
 	maxInterval := m.bench.Cluster.SampleInterval(5 * time.Millisecond)
-	interval := min(max(m.Length/50, time.Millisecond), maxInterval)
+	interval := min(max(m.Length/50, minInterval), maxInterval)
 	if m.Length == 0 {
 		interval = maxInterval
 	}
