@@ -227,6 +227,11 @@ func TestLiveFaultRevertedByAnotherProcessWithHarmToTheNode(t *testing.T) {
 		scenario := fmt.Sprintf(sabotageScenario, "64B", 60, "4s", "disk.delay: {on: n1, add: 5ms, provider: fuse}")
 		res := runAndSabotage(t, scenario, onceVerified, saboteur.abortFUSE)
 		checkContainsInOrder(t, res.Why, "the testbed failed", "n1: its slowfs server exited")
+
+		const maxFsyncs = 4000 / 5 // of 5 ms each in 4 s, one at a time
+		if delayed, _ := res.Faults[0].Measured["hits"].(float64); delayed > maxFsyncs {
+			t.Errorf("%v fsyncs were delayed, but at most %d fit into the fault", delayed, maxFsyncs)
+		}
 	})
 
 	t.Run("node restarted without its clock offset", func(t *testing.T) {

@@ -135,6 +135,16 @@ func (c *connection) ensureIdleListenerPeriodically() {
 	}
 }
 
+// hasEnded reports whether the file system was unmounted, or its connection aborted.
+func (c *connection) hasEnded() bool {
+	select {
+	case <-c.ended:
+		return true
+	default:
+		return false
+	}
+}
+
 // tryMarkIdle counts a listener as idle again. It returns false if enough listeners are idle already.
 func (c *connection) tryMarkIdle() bool {
 	if c.preferSingleListener {

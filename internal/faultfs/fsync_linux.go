@@ -93,10 +93,11 @@ func (n *fuseNode) isOpenForSyncWrites() bool {
 	return slices.ContainsFunc(n.openFiles, func(h *fileHandle) bool { return h.flags&unix.O_DSYNC != 0 })
 }
 
-// nodeAt returns the open or mapped file to which a link points, or nil if that file is not on this mount.
+// nodeAt returns the open or mapped file to which a link points, or nil if that file is not on this mount. Once the
+// connection has ended, it finds no file, so the kernel fails the call.
 func (s *Server) nodeAt(link string) *fuseNode {
 	device, ino, err := identifyFile(link)
-	if err != nil || device != s.device {
+	if err != nil || device != s.device || s.conn.hasEnded() {
 		return nil
 	}
 	found, _ := s.openedNodes.Load(ino)
