@@ -29,8 +29,9 @@ func TestFailureExplainsWhyNodeIsNotReady(t *testing.T) {
 	follows := func(node, leader string) cluster.Status {
 		return cluster.Status{Node: node, Ready: true, Role: cluster.RoleFollower, Leader: leader}
 	}
+	leader := cluster.Status{Node: "n1", Ready: true, Role: cluster.RoleLeader, Leader: "n1"}
 	for want, st := range map[string][]cluster.Status{
-		"":                  {follows("n1", "n1"), follows("n2", "n1")},
+		"":                  {leader, follows("n2", "n1")},
 		"n2 is not ready":   {follows("n1", "n1"), {Node: "n2"}},
 		"n2 is not running": {follows("n1", "n1"), {Node: "n2", Err: cluster.ErrNotRunning}},
 		"n2 claims to be the leader": {
