@@ -15,10 +15,8 @@ import (
 )
 
 // ReadForResume reads the report of an interrupted search from dir. It returns the zero report if there is none, and an
-// error if the report belongs to another campaign. earlierHashes are those that older versions gave the same campaign.
-func ReadForResume[T any](
-	dir string, want shard.Identity, read func(string) (T, shard.Identity, error), earlierHashes ...string,
-) (T, error) {
+// error if the report belongs to another campaign.
+func ReadForResume[T any](dir string, want shard.Identity, read func(string) (T, shard.Identity, error)) (T, error) {
 	r, have, err := read(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
@@ -26,9 +24,6 @@ func ReadForResume[T any](
 	have.Version = want.Version
 	if have.Name == "" { // Older versions of brownout did not store the scenario's name and hash.
 		have.Name = want.Name
-		have.Hash = want.Hash
-	}
-	if slices.Contains(earlierHashes, have.Hash) {
 		have.Hash = want.Hash
 	}
 	if why := have.Mismatch(want); err == nil && why != "" {

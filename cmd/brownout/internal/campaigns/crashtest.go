@@ -73,7 +73,7 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	}
 	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.Seed, HasSetup: len(store.Setup) > 0}
 	t.SkipDetailedShrinking = true
-	if t.Report, err = search.ReadForResume(s.Dir, s.Campaign, crashtest.Read, s.earlierHash); err != nil {
+	if t.Report, err = search.ReadForResume(s.Dir, s.Campaign, crashtest.Read); err != nil {
 		return &console.UsageError{Err: err}
 	}
 	if !opt.SeedSet {

@@ -105,7 +105,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return err
 	}
 	h := &hunt.Hunter{Lab: s.Lab}
-	if h.Report, err = search.ReadForResume(s.Dir, s.Campaign, hunt.Read, s.earlierHash); err != nil {
+	if h.Report, err = search.ReadForResume(s.Dir, s.Campaign, hunt.Read); err != nil {
 		return &console.UsageError{Err: err}
 	}
 	if !opt.SeedSet {

@@ -1,7 +1,6 @@
 package campaigns
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 
@@ -25,10 +24,4 @@ func campaignHash(base *scenarios.Scenario, file string, source []byte) string {
 		hash = shard.Hash(hash + string(services))
 	}
 	return hash
-}
-
-// sourceOfEarlierVersions removes the line that the built-in scenario raft-minute has gained. The flattened source of
-// a file that extends it has changed by that line, but its searches must still resume.
-func sourceOfEarlierVersions(source []byte) []byte {
-	return bytes.Replace(source, []byte("\n  needs_failover: true\n"), []byte("\n"), 1)
 }

@@ -82,7 +82,6 @@ type faultSearch struct {
 	search.Lab
 	baseScenario *scenarios.Scenario
 	source       []byte
-	earlierHash  string // the campaign's hash in the reports of older versions
 	series       runner.Series
 	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 	faultFilter  []string               // the value of --fault
@@ -155,7 +154,6 @@ func newFaultSearch(
 		},
 	}
 	s.Testbed = searchTestbed{o, file, opt.Overrides, &s.series, opt.NoStacks}
-	s.earlierHash = campaignHash(base, file, sourceOfEarlierVersions(source))
 	if err := s.validateTimeline(nil); err != nil {
 		return nil, &console.UsageError{Err: fmt.Errorf("%s replaces the timeline, which this scenario needs: %w",
 			command, err)}
