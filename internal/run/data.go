@@ -1,7 +1,6 @@
 package run
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -39,6 +38,15 @@ var eventDataTypes = map[EventType]reflect.Type{
 	WaitsReport:   reflect.TypeFor[WaitsData](),
 }
 
+// EventDataTypes returns the struct type of the data of every event type. It is nil for an event type without data.
+func EventDataTypes() map[EventType]reflect.Type {
+	types := map[EventType]reflect.Type{}
+	for _, event := range eventTypes {
+		types[event] = eventDataTypes[event]
+	}
+	return types
+}
+
 // Pack converts a struct to the map that [Event.Data] holds. It panics if v cannot be encoded as a JSON object.
 func Pack(v any) map[string]any {
 	var m map[string]any
@@ -53,7 +61,8 @@ func Pack(v any) map[string]any {
 	return m
 }
 
-// Unpack decodes an event's data into the struct of its type. Unknown fields and missing required fields are errors.
+// Unpack decodes an event's data into the struct of its type. It drops [RetiredKeys]. Other unknown fields and missing
+// required fields are errors.
 func Unpack[T any](e Event) (T, error) {
 	var v T
 	if want := reflect.TypeFor[T](); eventDataTypes[e.Type] != want {
@@ -72,7 +81,7 @@ func validateEventData(e Event) error {
 	switch {
 	case ok:
 		return decodeData(e, reflect.New(t).Interface())
-	case len(e.Data) > 0:
+	case len(e.Data) > 0 && decodeData(e, &struct{}{}) != nil: // All its keys may be retired.
 		return fmt.Errorf("data of %s: this event type has no data", e.Type)
 	}
 	return nil
@@ -90,9 +99,7 @@ func decodeData(e Event, v any) error {
 	if err != nil {
 		return fmt.Errorf("data of %s: %w", e.Type, err)
 	}
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(v); err != nil {
+	if _, err := decodeStored(b, v, EventsFile, e.Type); err != nil {
 		return fmt.Errorf("data of %s: %w", e.Type, err)
 	}
 	return nil

@@ -19,8 +19,8 @@ const maxLineBytes = 4 << 20
 // maxDocumentBytes is the maximum size of a JSON document of a run.
 const maxDocumentBytes = 256 << 20
 
-// ReadJSON decodes the file called name into v. Unknown fields and trailing data are errors, which name the file and,
-// if possible, the line.
+// ReadJSON decodes the file called name into v. It drops [RetiredKeys]. Other unknown fields and trailing data are
+// errors, which name the file and, if possible, the line.
 func ReadJSON(fsys fs.FS, name string, v any) error {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -34,13 +34,12 @@ func ReadJSON(fsys fs.FS, name string, v any) error {
 	if len(b) > maxDocumentBytes {
 		return fmt.Errorf("read %s: larger than %d MiB", name, maxDocumentBytes>>20)
 	}
-	dec := json.NewDecoder(bytes.NewReader(b))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(v); err != nil {
-		return fmt.Errorf("%s:%d: %w", name, errorLine(b, dec.InputOffset(), err), explainTruncatedFile(err))
+	end, err := decodeStored(b, v, name, "")
+	if err != nil {
+		return fmt.Errorf("%s:%d: %w", name, errorLine(b, end, err), explainTruncatedFile(err))
 	}
-	if rest := bytes.TrimSpace(b[dec.InputOffset():]); len(rest) > 0 {
-		return fmt.Errorf("%s:%d: trailing data after the document", name, errorLine(b, dec.InputOffset(), nil))
+	if rest := bytes.TrimSpace(b[end:]); len(rest) > 0 {
+		return fmt.Errorf("%s:%d: trailing data after the document", name, errorLine(b, end, nil))
 	}
 	return nil
 }
@@ -126,18 +125,24 @@ var eventTypes = []EventType{
 	TriggerFired, TriggerExpired,
 }
 
-// ReadEvents reads events.jsonl in file order and validates each event's data with [Unpack].
+// ReadEvents reads events.jsonl in file order and validates each event's data with [Unpack]. It skips the events
+// whose type is among the [RetiredKeys].
 func ReadEvents(fsys fs.FS) ([]Event, error) {
 	var events []Event
+	line := 0
 	for e, err := range readLines[Event](fsys, EventsFile) {
 		if err != nil {
 			return nil, err
 		}
+		line++
+		if isRetiredEvent(e.Type) {
+			continue
+		}
 		if !slices.Contains(eventTypes, e.Type) {
-			return nil, fmt.Errorf("%s:%d: unknown event type %q", EventsFile, len(events)+1, e.Type)
+			return nil, fmt.Errorf("%s:%d: unknown event type %q", EventsFile, line, e.Type)
 		}
 		if err := validateEventData(e); err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", EventsFile, len(events)+1, err)
+			return nil, fmt.Errorf("%s:%d: %w", EventsFile, line, err)
 		}
 		upgradeEvent(&e)
 		events = append(events, e)
@@ -201,7 +206,7 @@ func readLines[T any](fsys fs.FS, name string) iter.Seq2[T, error] {
 		for sc.Scan() {
 			n++
 			var v T
-			if err := decodeLine(sc.Bytes(), &v); err != nil {
+			if err := decodeLine(name, sc.Bytes(), &v); err != nil {
 				yield(zero, fmt.Errorf("%s:%d: %w", name, n, err))
 				return
 			}
@@ -215,14 +220,13 @@ func readLines[T any](fsys fs.FS, name string) iter.Seq2[T, error] {
 	}
 }
 
-// decodeLine decodes a line with one JSON object into v. Unknown fields and trailing data are errors.
-func decodeLine(line []byte, v any) error {
-	dec := json.NewDecoder(bytes.NewReader(line))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(v); err != nil {
+// decodeLine decodes a file's line with one JSON object into v. Unknown fields and trailing data are errors.
+func decodeLine(file string, line []byte, v any) error {
+	end, err := decodeStored(line, v, file, "")
+	if err != nil {
 		return explainTruncatedLine(err)
 	}
-	if len(bytes.TrimSpace(line[dec.InputOffset():])) > 0 {
+	if len(bytes.TrimSpace(line[end:])) > 0 {
 		return errors.New("trailing data after the object")
 	}
 	return nil

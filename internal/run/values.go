@@ -143,7 +143,7 @@ func (r *seriesReader) tryFastPath(line []byte) bool {
 // for tryFastPath.
 func (r *seriesReader) decodeSlowPath(line []byte) error {
 	var s Sample
-	if err := decodeLine(line, &s); err != nil {
+	if err := decodeLine(TelemetryFile, line, &s); err != nil {
 		return err
 	}
 	source := `,"node":` + jsonQuote(s.Node) + `,"source":` + jsonQuote(s.Source)
