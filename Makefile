@@ -108,9 +108,9 @@ lessons: build ## run each lesson, or LESSONS="lesson-disk-leader …", and prin
 bpf: ## compile the BPF programs into their committed objects (clang-14, llvm-14)
 	@GO="$(GO)" .ci/bpf
 
-generate: ## regenerate every part of the manual that comes from the code
+generate: ## regenerate every part of the manual that comes from the code, and add new keys to the list of stored keys
 	@BROWNOUT_GENERATE=1 $(GO) test -count=1 -p 1 -run TestGenerated ./internal/dev/doctest ./internal/report/export ./cmd/brownout ./cmd/brownout/internal/scaffold \
-		./internal/target/redis ./internal/target/etcd ./internal/target/sqldb
+		./cmd/brownout/internal/campaigns ./internal/target/redis ./internal/target/etcd ./internal/target/sqldb
 	@$(GO) test ./kvserver -run 'TestReadmeTablesMatchTheCode$$' -update
 
 screenshots: build ## record the tutorial's run again, for the manual's results and screenshot (root, chromium, a quiet host)
