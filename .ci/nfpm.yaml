@@ -13,5 +13,6 @@ description: |
 license: Apache-2.0
 contents:
   - {src: dist/root/usr/, dst: /usr, type: tree}
+  - {src: CHANGELOG.md, dst: /usr/share/doc/brownout/CHANGELOG.md}
   - {src: LICENSE, dst: /usr/share/doc/brownout/LICENSE}
   - {src: NOTICE, dst: /usr/share/doc/brownout/NOTICE}

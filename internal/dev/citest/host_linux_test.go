@@ -119,7 +119,7 @@ func (h *fakeHost) copyBuildFiles(dir string) {
 		}
 		return err
 	}))
-	for _, name := range []string{"Makefile", "LICENSE", "NOTICE", "README.md"} {
+	for _, name := range []string{"Makefile", "LICENSE", "NOTICE", "README.md", "CHANGELOG.md"} {
 		h.write(dir+"/"+name, readRepoFile(h.t, name))
 	}
 	h.write(dir+"/go.mod", "module brownout\n\ngo "+requiredGoVersion+"\n")

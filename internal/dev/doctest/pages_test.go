@@ -106,7 +106,12 @@ func checkLinkTarget(t *testing.T, from, file, anchor string) {
 }
 
 func TestMarkdownLinksPointToExistingFilesAndHeadings(t *testing.T) {
-	pages := []string{repoRoot + "README.md", repoRoot + "ARCHITECTURE.md", repoRoot + "CONTRIBUTING.md"}
+	pages := []string{
+		repoRoot + "README.md",
+		repoRoot + "ARCHITECTURE.md",
+		repoRoot + "CONTRIBUTING.md",
+		repoRoot + "CHANGELOG.md",
+	}
 	for _, page := range slices.Concat(pages, findFiles(t, docsDir, ".md"), findFiles(t, repoRoot+"kvserver", ".md")) {
 		for _, m := range linkPattern.FindAllStringSubmatch(codeFencePattern.ReplaceAllString(readFile(t, page), ""), -1) {
 			file := page

@@ -2,7 +2,8 @@
 // the clients' network namespace. The agent is inside, creates sockets for the test, and exits with the test's outcome.
 //
 // The agent connects to a Unix socket of the test, and listens nowhere. Each packet is one JSON request or reply. Users
-// keep their copies of brownouttest, so the protocol may only gain verbs and fields.
+// keep their copies of brownouttest, so a change that would break those must raise the protocol's version:
+// protocolVersion in brownouttest, and goTestVersion in package execute.
 package testagent
 
 const (

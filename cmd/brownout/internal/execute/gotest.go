@@ -25,7 +25,8 @@ const (
 	goTestVersion    = 1
 )
 
-// A goTestJob is the input of [GoTestSubcommand]. Users keep their copies of brownouttest, so it may only gain fields.
+// A goTestJob is the input of [GoTestSubcommand]. Users keep their copies of brownouttest. If a change would break
+// those, raise the protocol's version: goTestVersion here, and protocolVersion in brownouttest.
 type goTestJob struct {
 	Version   int      `json:"version"`
 	Scenario  string   `json:"scenario"` // a file, YAML text or the name of a built-in scenario
