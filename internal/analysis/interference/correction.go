@@ -142,12 +142,19 @@ func (c *Correction) IsStalled(s run.Span) bool { return c != nil && Overlap(c.m
 // IsDistorted reports whether so much of s was lost that a sample of an unknown unit, such as a lag, cannot be used.
 func (c *Correction) IsDistorted(s run.Span) bool { return c != nil && Distorts(c.model.LostShare(s)) }
 
-// LostOf returns the bound of what a duration in the period, such as an fsync's, lost to short waits.
-func (c *Correction) LostOf(duration float64) float64 {
+// LostOf returns the bound of what a duration, such as an fsync's, lost to short waits. It ended within sampled, and
+// only the losses that it can have met count.
+func (c *Correction) LostOf(duration float64, sampled run.Span) float64 {
 	if c == nil || len(c.period) == 0 || math.IsInf(duration, 0) {
 		return 0
 	}
-	cost := c.model.costIn(hull(c.period[0], c.period[len(c.period)-1]))
+
+	sampled.Start = max(sampled.Start-int64(max(duration, 0)), 0)
+	if c.model.queues().isBackedUp(sampled.Start) { // a queue passes earlier losses on
+		sampled.Start = min(sampled.Start, c.period[0].Start)
+	}
+
+	cost := c.model.costIn(sampled)
 	return min(cost.Stretch*duration+c.typicalWait(cost, duration)+c.tail*cost.Slowest, maxShare*duration)
 }
 

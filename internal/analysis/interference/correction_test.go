@@ -183,9 +183,32 @@ func TestFewSlowRequestsMayHaveLostAllOfTheMeanWait(t *testing.T) {
 func TestTelemetryIsCorrectedWithoutAFloor(t *testing.T) {
 	cost := Cost{Share: 0.2, Stretch: 0.1, Slowest: 5 * ms}
 	c := New([]Loss{steady(cost)}, openLoop()).Correct(faultPeriod, 1)
-	assertEqual(t, "a long duration", c.LostOf(100*ms), (10+4+5)*ms)
-	assertEqual(t, "a short duration", c.LostOf(ms), 0.9*ms)
-	assertEqual(t, "an open bucket", c.LostOf(math.Inf(1)), 0)
+	assertEqual(t, "a long duration", c.LostOf(100*ms, faultPeriod[0]), (10+4+5)*ms)
+	assertEqual(t, "a short duration", c.LostOf(ms, faultPeriod[0]), 0.9*ms)
+	assertEqual(t, "an open bucket", c.LostOf(math.Inf(1), faultPeriod[0]), 0)
 	assertEqual(t, "a lag", c.IsDistorted(faultPeriod[0]), true)
 	assertEqual(t, "a lag after the loss", c.IsDistorted(spanOf(100_000, 101_000)), false)
+}
+
+func TestDurationLosesOnlyWhatItCanHaveMet(t *testing.T) {
+	blip := Loss{Span: spanOf(6000, 6500), Source: OtherPrograms, Cost: Cost{Share: 0.5, Slowest: 250 * ms}}
+	calm := openLoop(puts(0, 10_000, 2))
+	queued := openLoop(puts(0, 6000, 2), puts(6000, 8000, 200), puts(8000, 10_000, 2))
+
+	for _, tt := range []struct {
+		name     string
+		load     Load
+		sampled  run.Span
+		wantLoss bool
+	}{
+		{"before the loss", calm, spanOf(5900, 6000), false},
+		{"during it", calm, spanOf(6100, 6200), true},
+		{"begun during it", calm, spanOf(6599, 6700), true},
+		{"begun after it", calm, spanOf(6600, 6700), false},
+		{"in its queue", queued, spanOf(7500, 7600), true},
+		{"after its queue", queued, spanOf(9000, 9100), false},
+	} {
+		c := New([]Loss{blip}, tt.load).Correct(faultPeriod, 0.99)
+		assertEqual(t, tt.name, c.LostOf(100*ms, tt.sampled) > 0, tt.wantLoss)
+	}
 }

@@ -78,24 +78,28 @@ func MeasureSeries(rec *record.Record, s metric.Series, spans []run.Span) metric
 	for _, f := range scan.finishFuncs {
 		f()
 	}
-	return scan.withoutContention(scan.combineNodeStatistics())
+	return scan.combineNodeStatistics()
 }
 
-// withoutContention applies the record's correction to a statistic. Stalls have been left out of its samples already.
-func (s *seriesScan) withoutContention(v metric.SeriesValue) metric.SeriesValue {
-	c := s.rec.Correction
-	speedup := 1.0
-	isTotal := s.Stat == metric.SeriesRate || s.Stat == metric.Increase
-	if isTotal && c != nil { // a closed loop would have done more in the same time
-		speedup = float64(metric.TotalLength(s.spans)) / float64(max(c.MeasurableTime(s.spans), 1))
+// speedup returns how much more a closed loop would have done in the period, under the record's correction.
+func (s *seriesScan) speedup() float64 {
+	if s.rec.Correction == nil || s.increases == nil {
+		return 1
 	}
-	for _, value := range []*float64{&v.Value, &v.Low, &v.High} {
-		*value *= speedup
-		if s.Unit == run.Nanoseconds && !isTotal {
-			*value -= c.LostOf(*value)
-		}
+	return float64(metric.TotalLength(s.spans)) / float64(max(s.rec.Correction.MeasurableTime(s.spans), 1))
+}
+
+// correctsDurations reports whether the scan removes short waits from its samples. It leaves out those in a stall.
+func (s *seriesScan) correctsDurations() bool {
+	return s.correction != nil && s.Unit == run.Nanoseconds
+}
+
+// withoutContention returns the least that a value would have been on a quiet host. It was observed within sampled.
+func (s *seriesScan) withoutContention(v float64, sampled run.Span) float64 {
+	if !s.correctsDurations() {
+		return v
 	}
-	return v
+	return v - s.correction.LostOf(v*s.Scale, sampled)/s.Scale
 }
 
 // selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
@@ -184,6 +188,9 @@ func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
 		if !s.acceptSample(series, t, t-sampleIntervalNanos, t) {
 			return
 		}
+		// A gauge may remember any earlier wait, as a moving average or a maximum does.
+		v = s.withoutContention(v, run.Span{Start: s.spans[0].Start, End: t})
+
 		g.n++
 		g.sum += v
 		g.min = min(g.min, v)
@@ -226,7 +233,7 @@ func (s *seriesScan) newFsyncSink(series run.Series) run.Sink {
 		interval := max(h.minInterval, sampleIntervalNanos)
 		before := started > t-interval && record.OverlapWith(s.spans, t-interval, t) < interval
 		if !before && s.acceptSample(series, started, started-interval, t) {
-			h.counts[b] += n
+			s.observe(h, run.Span{Start: t - interval, End: t}, func(h *histogram) { h.counts[b] += n })
 		}
 	}
 	if lo, hi, ok := run.ParseFsyncBucketName(series.Name); ok {
@@ -260,9 +267,22 @@ func (s *seriesScan) newFsyncSink(series run.Series) run.Sink {
 
 func (s *seriesScan) histogram(node string) *histogram {
 	if s.hists[node] == nil {
-		s.hists[node] = &histogram{counts: map[bucket]float64{}, cumulative: map[float64]float64{}}
+		s.hists[node] = newHistogram()
 	}
 	return s.hists[node]
+}
+
+// observe adds the observations that ended within sampled to a node's histogram.
+func (s *seriesScan) observe(h *histogram, sampled run.Span, add func(*histogram)) {
+	add(h)
+	if !s.correctsDurations() {
+		return
+	}
+
+	if h.samples[sampled] == nil {
+		h.samples[sampled] = newHistogram()
+	}
+	add(h.samples[sampled])
 }
 
 // readPrometheusSeries reads the Prometheus series that have the metric's name and labels.
@@ -325,7 +345,7 @@ func (s *seriesScan) newPrometheusSink(
 		h := s.histogram(series.Node)
 		return newDifferenceSink(true, func(from, to int64, delta float64) {
 			if record.OverlapWith(s.spans, from, to) == to-from && s.acceptSample(series, (from+to)/2, from, to) {
-				add(h, delta)
+				s.observe(h, run.Span{Start: from, End: to}, func(h *histogram) { add(h, delta) })
 			}
 		}), true
 	}
@@ -384,11 +404,12 @@ func (s *seriesScan) combineNodeStatistics() metric.SeriesValue {
 	// Use histograms only if no gauge has data, because a gauge may share its name with _count or _sum series.
 	if out.N == 0 {
 		for _, node := range slices.Sorted(maps.Keys(s.hists)) {
-			merge(node, s.hists[node].computeStatistic(s.Series))
+			merge(node, s.histogramStatistic(s.hists[node]))
 		}
 	}
+	speedup := s.speedup()
 	for _, g := range s.increases {
-		delta := g.total
+		delta := g.total * speedup
 		if s.Stat == metric.SeriesRate {
 			delta *= 1e9 / float64(s.rateDuration(g))
 		}
@@ -440,6 +461,40 @@ func (s *seriesScan) gaugeStatistic(g *gauge) metric.SeriesValue {
 	return r
 }
 
+// histogramStatistic returns the statistic of a node's histogram. A correction lowers each observation by what it can
+// have lost, so a short loss moves a percentile only if the other observations do not set it. High stays as measured.
+func (s *seriesScan) histogramStatistic(h *histogram) metric.SeriesValue {
+	r := h.computeStatistic(s.Series)
+	if !s.correctsDurations() || r.N == 0 {
+		return r
+	}
+	if h.count > 0 { // a mean shares the losses of the whole period
+		r.Value = s.withoutContention(r.Value, run.Span{Start: s.spans[0].Start, End: s.spans[len(s.spans)-1].End})
+		r.Low, r.High = r.Value, r.Value
+		return r
+	}
+
+	// correctedAt returns the statistic if each observation lay at this share of its bucket.
+	correctedAt := func(share float64) float64 {
+		points := newHistogram()
+		for sampled, sample := range h.samples {
+			for _, b := range sample.buckets() {
+				v := s.withoutContention(b.interpolate(share), sampled)
+				points.counts[bucket{v, v}] += sample.counts[b]
+			}
+		}
+		return points.computeStatistic(s.Series).Value
+	}
+
+	share := 0.5
+	if _, percentile := s.Quantile(); percentile && r.High > r.Low {
+		share = (r.Value - r.Low) / (r.High - r.Low)
+	}
+	r.Value = min(correctedAt(share), r.Value)
+	r.Low = min(correctedAt(0), r.Low)
+	return r
+}
+
 // noDataReason returns the reason why a scan with n observations has no value, or "" if it has one.
 func (s *seriesScan) noDataReason(n int64) string {
 	family, _, _ := run.ParseSeries(s.Name)
@@ -470,6 +525,13 @@ func (s *seriesScan) noDataReason(n int64) string {
 // A bucket is the range (lo, hi] of one histogram bucket.
 type bucket struct{ lo, hi float64 }
 
+func (b bucket) interpolate(share float64) float64 {
+	if math.IsInf(b.hi, 1) {
+		return b.lo
+	}
+	return b.lo + share*(b.hi-b.lo)
+}
+
 // A histogram holds one node's observations in a period.
 type histogram struct {
 	counts         map[bucket]float64
@@ -479,6 +541,29 @@ type histogram struct {
 	// lastSampleAt is the time of the latest sample with fsyncs, and minInterval the shortest time between such
 	// samples.
 	lastSampleAt, minInterval int64
+
+	samples map[run.Span]*histogram // the same observations by the time of their sample, for a correction
+}
+
+func newHistogram() *histogram {
+	return &histogram{
+		counts:     map[bucket]float64{},
+		cumulative: map[float64]float64{},
+		samples:    map[run.Span]*histogram{},
+	}
+}
+
+// buckets converts the cumulative counts into h.counts, and returns its buckets in ascending order.
+func (h *histogram) buckets() []bucket {
+	var lo, below float64
+	for _, hi := range slices.Sorted(maps.Keys(h.cumulative)) {
+		if h.cumulative[hi] > below {
+			h.counts[bucket{min(lo, hi), hi}] = h.cumulative[hi] - below
+			below = h.cumulative[hi]
+		}
+		lo = hi
+	}
+	return slices.SortedFunc(maps.Keys(h.counts), func(a, b bucket) int { return cmp.Compare(a.lo, b.lo) })
 }
 
 // computeStatistic computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does.
@@ -494,37 +579,25 @@ func (h *histogram) computeStatistic(s metric.Series) metric.SeriesValue {
 		r.Low, r.High = r.Value, r.Value
 		return r
 	}
-	var lo, below, n float64
-	for _, hi := range slices.Sorted(maps.Keys(h.cumulative)) {
-		if h.cumulative[hi] > below {
-			h.counts[bucket{min(lo, hi), hi}] = h.cumulative[hi] - below
-			below = h.cumulative[hi]
-		}
-		lo = hi
-	}
-	buckets := slices.SortedFunc(maps.Keys(h.counts), func(a, b bucket) int { return cmp.Compare(a.lo, b.lo) })
+
+	var below, n float64
+	buckets := h.buckets()
 	for _, b := range buckets {
 		n += h.counts[b]
 	}
-	interpolate := func(b bucket, share float64) float64 {
-		if math.IsInf(b.hi, 1) {
-			return b.lo
-		}
-		return b.lo + share*(b.hi-b.lo)
-	}
 	r.N = int64(n)
-	below = 0
+
 	q, percentile := s.Quantile()
 	for _, b := range buckets {
 		c := h.counts[b]
 		if !percentile {
-			r.Value = r.Value + interpolate(b, 0.5)*c/n
+			r.Value = r.Value + b.interpolate(0.5)*c/n
 			r.Low += b.lo * c / n
 			r.High += b.hi * c / n
 		} else {
 			below += c
 			if below >= q*n {
-				r.Value = interpolate(b, max(1-(below-q*n)/c, 0.01))
+				r.Value = b.interpolate(max(1-(below-q*n)/c, 0.01))
 				r.Low = b.lo
 				r.High = b.hi
 				break

@@ -8,9 +8,11 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
@@ -166,6 +168,73 @@ func TestCorrectingForAStallDropsDurationAndLagSamplesButKeepsCounts(t *testing.
 		tt.series.Source = run.RuntimeSource
 		tt.series.Scale = 1
 		judgetest.AssertEqual(t, tt.name, MeasureSeries(rec, tt.series, []run.Span{{End: 6 * s}}), tt.want)
+	}
+}
+
+// recordWithDurations returns 8 s of fsyncs, of a Prometheus histogram and of a gauge. Each sample has a duration of
+// 1 ms, and another that takes 20 ms if the sample lies in slow.
+func recordWithDurations(t *testing.T, slow run.Span) *record.Record {
+	var samples []run.Sample
+	var fast, all float64
+	for at := 100 * ms; at <= 8*s; at += 100 * ms {
+		second := 1 * ms
+		if slow.Start < at && at <= slow.End {
+			second = 20 * ms
+		} else {
+			fast++
+		}
+		fast++
+		all += 2
+
+		fsyncs := map[string]float64{run.FsyncBucketName(ms, ms+1): 1}
+		fsyncs[run.FsyncBucketName(second, second+1)]++
+		scraped := map[string]float64{
+			run.ScrapeUp:             1,
+			`wal_bucket{le="0.001"}`: fast,
+			`wal_bucket{le="0.019"}`: fast,
+			`wal_bucket{le="0.02"}`:  all,
+			"latest":                 float64(second) / 1e9,
+		}
+		samples = append(samples,
+			run.Sample{T: at, Node: "n1", Source: run.DeviceSource, Values: fsyncs},
+			run.Sample{T: at, Node: "n1", Source: run.PrometheusSource, Values: scraped})
+	}
+	return recordWithSamples(t, samples...)
+}
+
+func TestShortLossExplainsOnlyTheDurationsThatMetIt(t *testing.T) {
+	period := []run.Span{{End: 8 * s}}
+	blip := run.Span{Start: 3 * s, End: 3500 * ms}
+
+	for _, tt := range []struct {
+		name        string
+		slow, lost  run.Span
+		isExplained bool
+	}{
+		{"slow throughout, with a short loss", period[0], blip, false},
+		{"slow only during a short loss", blip, blip, true},
+		{"slow and disturbed throughout", period[0], period[0], true},
+	} {
+		for _, series := range []metric.Series{
+			{Source: run.DeviceSource, Name: metric.Fsync, Scale: 1},
+			{Source: run.PrometheusSource, Name: "wal", Scale: 1e9},
+			{Source: run.PrometheusSource, Name: "latest", Scale: 1e9},
+		} {
+			series.Stat = "p99"
+			series.Unit = run.Nanoseconds
+			rec := recordWithDurations(t, tt.slow)
+			measured := MeasureSeries(rec, series, period)
+
+			loss := interference.Loss{Span: tt.lost, Cost: interference.Cost{Share: 0.2, Slowest: float64(100 * ms)}}
+			model := interference.New([]interference.Loss{loss}, interference.Load{Ops: (&history.Table{}).During})
+			rec.Correction = model.Correct(period, 0.99)
+			corrected := MeasureSeries(rec, series, period)
+
+			const limit = 10e6
+			if measured.Low < limit || (corrected.Low < limit) != tt.isExplained || corrected.Value < corrected.Low {
+				t.Errorf("%s: %s is %+v, and corrected %+v", tt.name, series.Name, measured, corrected)
+			}
+		}
 	}
 }
 
