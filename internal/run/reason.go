@@ -1,7 +1,5 @@
 package run
 
-import "slices"
-
 // A Reason is a stable, machine-readable code for the finding that decided a run's verdict.
 // docs/reference/results.md lists the codes.
 type Reason string
@@ -77,11 +75,6 @@ const (
 	NoPercentiles          Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
 	ExpectationUnsupported Reason = "not_understood"      // an expectation was written for another version of brownout
 )
-
-// IsStoreFailure reports whether the reason is a crash, a hang or a failed recovery.
-func (r Reason) IsStoreFailure() bool {
-	return slices.Contains([]Reason{NodeEnded, MemoryExceeded, Hang, NotRecovered, NeverReady}, r)
-}
 
 // Reasons returns all reasons.
 func Reasons() []Reason {

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,15 +57,12 @@ type TargetRun struct {
 	Reason  run.Reason  `json:"reason,omitempty"`
 	Why     string      `json:"why"`
 	Notes   []string    `json:"notes,omitempty"` // what qualifies the verdict
+	// StoreVerdict and StoreFailure are the run's [run.Result.StoreVerdict] and its reason. Older pairs lack them.
+	StoreVerdict run.Verdict `json:"store_verdict,omitempty"`
+	StoreFailure string      `json:"store_failure,omitempty"`
 	// Measurements holds the run's measurements: one for each of [Experiment.Results], followed by one for each of
 	// [Experiment.SecondaryResults].
 	Measurements []metric.Measurement `json:"figures"`
-}
-
-// storeFailed reports whether the run failed because of a crash, a hang or a failed recovery. A missed expectation does
-// not count, since a comparison applies its --gate conditions instead of the scenario's expectations.
-func (a TargetRun) storeFailed() bool {
-	return a.Verdict == run.Fail && a.Reason.IsStoreFailure()
 }
 
 // New returns an experiment that evaluates the given gates. Without gates, it compares the plan's default metrics.
@@ -256,13 +254,11 @@ func (e *Experiment) setVerdict() {
 		why = text
 	}
 	for i, p := range e.Pairs {
-		for _, arm := range []TargetRun{p.A, p.B} {
-			if arm.Verdict == run.Violation {
-				note(run.Violation, fmt.Sprintf("pair %d, %s: %s", i+1, arm.Dir, arm.Why))
-			}
+		if p.A.StoreVerdict == run.Fail { // That is no fault of b, but a broken store is no reference.
+			p.A.StoreVerdict = run.Inconclusive
 		}
-		if p.B.storeFailed() && !p.A.storeFailed() {
-			note(run.Fail, fmt.Sprintf("pair %d, %s: %s", i+1, p.B.Dir, p.B.Why))
+		for _, arm := range []TargetRun{p.A, p.B} {
+			note(cmp.Or(arm.StoreVerdict, run.Pass), fmt.Sprintf("pair %d, %s: %s", i+1, arm.Dir, arm.StoreFailure))
 		}
 	}
 	e.Verdict, e.ExitCode, e.Why = verdict, verdict.ExitCode(), why

@@ -137,18 +137,20 @@ func TestRefusedRequestsCountAsErrorsNotLatency(t *testing.T) {
 	}
 }
 
-func TestComparisonFailsIfOnlyTheSecondTargetCrashed(t *testing.T) {
-	passed := TargetRun{Verdict: run.Pass}
-	crashed := TargetRun{Verdict: run.Fail, Reason: run.NodeEnded}
+func TestComparisonPassesOnlyIfBothStoresWorked(t *testing.T) {
+	passed := TargetRun{Verdict: run.Pass, StoreVerdict: run.Pass}
+	crashed := TargetRun{Verdict: run.Fail, StoreVerdict: run.Fail}
 	for _, tt := range []struct {
 		name string
 		pair Pair
 		want run.Verdict
 	}{
 		{"b crashed", Pair{A: passed, B: crashed}, run.Fail},
-		{"a crashed", Pair{A: crashed, B: passed}, run.Pass},
-		{"both crashed", Pair{A: crashed, B: crashed}, run.Pass},
-		{"b missed an expectation", Pair{A: passed, B: TargetRun{Verdict: run.Fail, Reason: run.ExpectationMissed}}, run.Pass},
+		{"a crashed", Pair{A: crashed, B: passed}, run.Inconclusive},
+		{"both crashed", Pair{A: crashed, B: crashed}, run.Fail},
+		{"b missed an expectation", Pair{A: passed, B: TargetRun{Verdict: run.Fail, StoreVerdict: run.Pass}}, run.Pass},
+		{"b may have crashed", Pair{A: passed, B: TargetRun{StoreVerdict: run.Inconclusive}}, run.Inconclusive},
+		{"a lost a write", Pair{A: TargetRun{StoreVerdict: run.Violation}, B: passed}, run.Violation},
 	} {
 		e := Experiment{Pairs: []Pair{tt.pair}}
 		if e.setVerdict(); e.Verdict != tt.want {
@@ -163,7 +165,7 @@ func TestUnfinishedComparisonNeverPasses(t *testing.T) {
 		t.Errorf("unfinished: %s, exit %d; finished: %s", got.Verdict, got.ExitCode, e.Verdict)
 	}
 
-	e.Pairs[0].B.Verdict = run.Violation
+	e.Pairs[0].B.StoreVerdict = run.Violation
 	if got := e.Unfinished(); got.Verdict != run.Violation {
 		t.Errorf("a violation in a finished pair gives %s", got.Verdict)
 	}

@@ -225,6 +225,7 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 		arm.Dir = filepath.Base(outcomes[i].Dir)
 		arm.Verdict = outcomes[i].Result.Verdict
 		arm.Reason = outcomes[i].Result.Reason
+		arm.StoreVerdict, arm.StoreFailure = outcomes[i].Result.StoreVerdict()
 		arm.Why = strings.TrimSpace(outcomes[i].Result.Why)
 		arm.Notes = text.VerdictNotes(outcomes[i].Result)
 		if err := e.Measure(outcomes[i].Dir, arm); err != nil {

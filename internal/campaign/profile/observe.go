@@ -126,9 +126,13 @@ type Finding struct {
 // observeRun returns the part of an observation that follows from the verdict of its run.
 func observeRun(name string, res run.Result) Observation {
 	observation := Observation{Consistency: consistencyOf(res)}
-	if res.Verdict == run.Violation || res.Verdict == run.Fail {
+	if verdict, why := res.StoreVerdict(); verdict == run.Violation || verdict == run.Fail {
 		observation.Finding = &Finding{
-			Run: name, Verdict: res.Verdict, Reason: res.Reason, Why: run.FirstLine(res.Why), Guarantee: res.Guarantee,
+			Run:       name,
+			Verdict:   verdict,
+			Reason:    res.Reason,
+			Why:       why,
+			Guarantee: res.Guarantee,
 		}
 	}
 	return observation

@@ -102,6 +102,11 @@ func (r *Results) addShard(dir string, state sweep.State, trials []sweep.Trial) 
 	r.Trials += p.faultTrials
 	r.Duration += p.timeSpent
 	r.Findings = append(r.Findings, p.findings...)
+	for _, t := range trials {
+		if t.StoreVerdict == run.Inconclusive {
+			r.Suspected = append(r.Suspected, Finding{Run: t.Dir(), Verdict: t.StoreVerdict, Why: t.StoreFailure})
+		}
+	}
 	r.describeSetup(trials)
 	return nil
 }

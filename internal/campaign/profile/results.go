@@ -37,6 +37,9 @@ type Results struct {
 	Exclusions  []sweep.ExclusionCount `json:"exclusions"`
 	Duration    time.Duration          `json:"duration_ns"` // the sum over all shards
 
+	// Suspected holds the runs in which the store failed, but a doubt can explain that.
+	Suspected []Finding `json:"suspected,omitempty"`
+
 	faultTrials []sweep.Trial
 	trialRows   []trialRow
 }
@@ -158,7 +161,7 @@ func (r Results) Verdict() run.Verdict {
 		return run.Violation
 	case len(r.Findings) > 0:
 		return run.Fail
-	case slices.ContainsFunc(r.Cells, func(c Cell) bool { return c.NotMeasured != "" }):
+	case len(r.Suspected) > 0, slices.ContainsFunc(r.Cells, func(c Cell) bool { return c.NotMeasured != "" }):
 		return run.Inconclusive
 	}
 	return run.Pass

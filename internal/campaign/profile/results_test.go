@@ -24,6 +24,21 @@ func readSimulated(t *testing.T, truth simulatedCell) Results {
 	return mustRead(t, dir)
 }
 
+func TestAWithheldFailureInAnInvalidTrialMakesAProfileInconclusive(t *testing.T) {
+	passed := readSimulated(t, simulatedCell{tolerated: 20})
+	trial := passed.faultTrials[0]
+	trial.Excluded = "the host ran out of memory"
+	trial.StoreVerdict = run.Inconclusive
+	trial.StoreFailure = "n1 exited unexpectedly"
+	if err := run.WriteDocument(filepath.Join(trial.Dir(), sweep.TrialsFile), []sweep.Trial{trial}); err != nil {
+		t.Fatal(err)
+	}
+
+	if r := mustRead(t, passed.Dir); passed.Verdict() != run.Pass || r.Verdict() != run.Inconclusive {
+		t.Errorf("%s without the failure, and %s with it", passed.Verdict(), r.Verdict())
+	}
+}
+
 func TestAViolationInAStoredProfileDecidesItsVerdict(t *testing.T) {
 	r := readSimulated(t, simulatedCell{tolerated: 20, violatesFrom: 1000})
 	finding, ok := r.MainFinding()

@@ -203,8 +203,8 @@ func (d *Design) Line(v Trial) string {
 	if v.LimitUnreached {
 		text += "  not reached"
 	}
-	if v.Verdict == run.Violation {
-		text += "  VIOLATION"
+	if _, verdict := WorstTrial([]Trial{v}); verdict != run.Pass {
+		text += "  " + strings.ToUpper(string(verdict))
 	}
 	return text
 }

@@ -66,9 +66,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 		out = untilSpoiled(finished, out)
 	}
 	for i, v := range out {
-		if res.Verdict == run.Fail && res.Reason.IsStoreFailure() {
-			out[i].StoreFailure = run.FirstLine(res.Why)
-		}
+		out[i].StoreVerdict, out[i].StoreFailure = j.storeVerdictOf(res)
 		out[i].Duration = int64(took) / int64(len(out))
 		out[i].ForeignCPU = v.maxForeignCPU(others)
 		out[i].LimitUnreached = slices.ContainsFunc(j.faultsOf(i, res), run.Fault.IsUnreachedLimit)

@@ -20,6 +20,8 @@ type Results struct {
 	Name   string `json:"name"`
 	Dir    string `json:"dir"`
 	Trials int    `json:"visits"`
+	// Verdict decides the exit code. A limit that is missed is a measurement, and no failure.
+	Verdict run.Verdict `json:"verdict"`
 	// Unfinished is set if the sweep was stopped before its last trial.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Counted is the number of valid trials. LeftOut counts the excluded trials by reason.
@@ -144,24 +146,31 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 	for _, s := range d.controls {
 		measure(s)
 	}
+
+	_, r.Verdict = WorstTrial(trials)
+	if r.Unfinished || len(r.Missing) > 0 {
+		r.Verdict = run.Worst(r.Verdict, run.Inconclusive)
+	}
 	return r
 }
 
 // storeFailureNotes returns a note if the store failed in any run. The clients' latencies do not show a stuck replica.
 func storeFailureNotes(trials []Trial) []string {
-	first := slices.IndexFunc(trials, func(v Trial) bool { return v.StoreFailure != "" })
-	if first < 0 {
+	failed := slices.DeleteFunc(slices.Clone(trials), func(v Trial) bool { return v.StoreFailure == "" })
+	if len(failed) == 0 {
 		return nil
 	}
 
 	failedRuns := map[string]bool{}
-	for _, v := range trials {
-		if v.StoreFailure != "" {
-			failedRuns[v.Run] = true
-		}
+	for _, v := range failed {
+		failedRuns[v.Run] = true
 	}
-	return []string{fmt.Sprintf("the store failed in %s, first in %s: %s",
-		quantity.Plural(len(failedRuns), "run"), trials[first].Run, trials[first].StoreFailure)}
+	outcome := "failed"
+	if !slices.ContainsFunc(failed, func(v Trial) bool { return v.StoreVerdict != run.Inconclusive }) {
+		outcome = "may have failed"
+	}
+	return []string{fmt.Sprintf("the store %s in %s, first in %s: %s",
+		outcome, quantity.Plural(len(failedRuns), "run"), failed[0].Run, failed[0].StoreFailure)}
 }
 
 // CountExclusions counts the excluded trials by reason. It groups the reasons that differ only in their numbers or in

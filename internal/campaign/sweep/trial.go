@@ -39,8 +39,10 @@ type Trial struct {
 	SpoiledCluster bool `json:"spoiled_cluster,omitempty"`
 
 	Recovery run.RecoveryClass `json:"recovery,omitempty"`
-	// StoreFailure describes the crash, hang or failed recovery of the trial's run, if there was one.
-	StoreFailure string `json:"store_failure,omitempty"`
+	// StoreVerdict and StoreFailure are the [run.Result.StoreVerdict] of the trial's run, and its reason. They count
+	// even if the trial is invalid. Older trials lack the verdict.
+	StoreVerdict run.Verdict `json:"store_verdict,omitempty"`
+	StoreFailure string      `json:"store_failure,omitempty"`
 
 	// OfferedRates holds the planned operations per second, by operation kind; see [offeredRates].
 	OfferedRates map[string]float64 `json:"offered_per_s,omitempty"`

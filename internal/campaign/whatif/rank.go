@@ -40,6 +40,7 @@ type Ranking struct {
 	Notes         []string `json:"notes,omitempty"`
 	// description of a consistency or durability violation during the experiment, if any
 	Violation string `json:"violation,omitempty"`
+	Failure   string `json:"failure,omitempty"` // the same for a failure of the store, such as a crash
 	ExitCode  int    `json:"exit_code"`
 	Dir       string `json:"dir,omitempty"`
 }
@@ -139,10 +140,18 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	}
 
 	res, _ := run.ReadResult(fsys) // A run that was killed has no result.
+	verdict, why := res.StoreVerdict()
+	if verdict != run.Pass {
+		out.ExitCode = verdict.ExitCode()
+	}
+
 	switch {
-	case res.Verdict == run.Violation:
+	case verdict == run.Violation:
 		out.Violation = strings.TrimSpace(res.Why)
-		out.ExitCode = res.Verdict.ExitCode()
+	case verdict == run.Fail:
+		out.Failure = why
+	case verdict == run.Inconclusive:
+		out.Notes = append(out.Notes, "the store may have failed: "+why)
 	case len(r.slices) < len(w.Slices()):
 		note := fmt.Sprintf("the run ended after %d of %d slices", len(r.slices), len(w.Slices()))
 		if why := strings.TrimSpace(res.Why); why != "" {

@@ -199,6 +199,17 @@ func TestRunThatEndedEarlyIsInconclusive(t *testing.T) {
 	}
 }
 
+func TestRankingOfAStoreThatCrashedFails(t *testing.T) {
+	dir := latencyModel{latency: func(c func(string) float64) float64 { return c("disk n1") }}.simulateRun(t, "")
+	crashed := run.Result{Schema: run.ResultSchema, Verdict: run.Fail, Reason: run.NodeEnded, Why: "n2 exited"}
+	data, _ := json.Marshal(crashed)
+	dir[run.ResultFile] = &fstest.MapFile{Data: data}
+
+	if r, err := Analyze(dir, ""); err != nil || r.ExitCode != 1 || r.Failure != crashed.Why {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
 func TestFsyncLatencyComesFromKernelTracepointsRatherThanDeviceCounters(t *testing.T) {
 	for traced, want := range map[float64]float64{0: 200, 1: 300} {
 		counter := func(by float64) []seriesPoint { return []seriesPoint{{1e9, 0}, {2e9, by}} }

@@ -61,6 +61,9 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 	if r.Violation != "" {
 		fmt.Fprintf(&b, "\nViolation  %s\n", r.Violation)
 	}
+	if r.Failure != "" {
+		fmt.Fprintf(&b, "\nFailure    %s\n", r.Failure)
+	}
 	fmt.Fprintf(&b, "\nRun        %s\n", r.Dir)
 	_, err := io.WriteString(w, b.String())
 	return err

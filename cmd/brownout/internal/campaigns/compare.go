@@ -45,8 +45,8 @@ With two stored runs, show them side by side; one pair cannot show significance.
 Two stored profiles are shown side by side too. With the directory of a
 comparison, show it again.
 
-Exit code: 1 if a gate or only b's store failed, 3 if a run found a violation,
-4 if the result is inconclusive, 0 otherwise.`,
+Exit code: 1 if a gate or b's store failed, 3 if a run found a violation, 4 if
+the result is inconclusive or a's store failed, 0 otherwise.`,
 		Example: `  sudo brownout compare --a target.config.codec=json \
     --b target.config.codec=binary
   sudo brownout compare --b target.config.log=bolt --gate 'p50(put) < +10%'

@@ -46,7 +46,7 @@ Run the same command again to resume, or with a longer --for to add trials.
 With the directories of stored profiles, show them side by side (no root).
 
 Exit code: 3 if the store violated a guarantee, 1 if it crashed or did not
-recover, 4 if a cell has no valid trial, 0 otherwise.`,
+recover, 4 if it may have or a cell has no valid trial, 0 otherwise.`,
 		Example: `  sudo brownout profile --target etcd --quick
   sudo brownout profile my-store.yaml --limit 'p99(put) < 20ms' --load 50%
   brownout profile profiles/before profiles/after`,

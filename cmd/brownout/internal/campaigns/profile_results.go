@@ -18,7 +18,6 @@ import (
 	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/campaign/profile"
 	profilereport "brownout/internal/campaign/profile/report"
-	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
 
@@ -76,10 +75,7 @@ func printProfile(o *console.Output, r profile.Results) error {
 		}
 		printPageAndPoints(o, r.Dir, profilereport.PageFile)
 	}
-	if verdict := r.Verdict(); verdict != run.Pass {
-		return &console.SilentError{Code: verdict.ExitCode()}
-	}
-	return nil
+	return console.ExitWith(r.Verdict())
 }
 
 func showProfile(_ context.Context, o *console.Output, dir string) error {

@@ -314,10 +314,7 @@ func concludeSearch(o *console.Output, r searchReport, dir string) error {
 	if err := printSearchReport(o, r, dir); err != nil {
 		return err
 	}
-	if v := r.Verdict(); v != run.Pass {
-		return &console.SilentError{Code: v.ExitCode()}
-	}
-	return nil
+	return console.ExitWith(r.Verdict())
 }
 
 // printSearchReport prints the report of the search in dir.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -41,8 +40,9 @@ confidence interval is narrow enough, and write a table, an HTML page and a
 chart for each metric. Run the same command again to resume an interrupted
 sweep.
 
-Exit code: 3 if a run found a violation, 4 if a setting has no valid trial or
-the time limit expired, 0 otherwise.`,
+Exit code: 3 if a run found a violation, 1 if the store failed in a run, 4 if
+it may have, a setting has no valid trial or the time limit expired, 0
+otherwise.`,
 		Example: `  brownout init disk.yaml --example sweep
   brownout sweep disk.yaml --dry-run
   sudo brownout sweep disk.yaml
@@ -129,7 +129,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	}
 	if errors.Is(err, execute.ErrTimeLimit) {
 		o.PrintError(err.Error())
-		return cmp.Or(reportSweepViolation(o, trials), error(&console.SilentError{Code: run.Inconclusive.ExitCode()}))
+		return console.ExitWith(run.Worst(reportWorstRun(o, trials), run.Inconclusive))
 	}
 	if err != nil {
 		return err
@@ -166,27 +166,26 @@ func printSweep(o *console.Output, d *sweep.Design, trials []sweep.Trial, dir st
 		fmt.Fprintln(o.Out)
 		printPageAndPoints(o, dir, sweeppage.File)
 	}
-	switch {
-	case len(r.Violations) > 0:
-		return reportSweepViolation(o, trials)
-	case len(r.Missing) > 0:
-		fmt.Fprintf(o.WrappedErrOut(), "brownout: no valid trial for: %s\n",
-			escape.SingleLine(strings.Join(r.Missing, "; ")))
-		return &console.SilentError{Code: run.Inconclusive.ExitCode()}
+
+	if len(r.Missing) > 0 {
+		warn(o, "no valid trial for: "+strings.Join(r.Missing, "; "))
 	}
-	return nil
+	reportWorstRun(o, trials)
+	return console.ExitWith(r.Verdict)
 }
 
-// reportSweepViolation names the first trial that found a violation, and returns its exit code as an error. It returns
-// nil if there is none.
-func reportSweepViolation(o *console.Output, trials []sweep.Trial) error {
-	first := slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })
-	if first < 0 {
-		return nil
+// reportWorstRun names the run in which the store did worst, unless it worked in all, and returns its store verdict.
+func reportWorstRun(o *console.Output, trials []sweep.Trial) run.Verdict {
+	outcomes := map[run.Verdict]string{
+		run.Violation:    "violated a guarantee",
+		run.Fail:         "failed",
+		run.Inconclusive: "may have failed",
 	}
-	fmt.Fprintf(o.WrappedErrOut(), "brownout: the store violated a guarantee: brownout show %s\n",
-		escape.SingleLine(trials[first].Dir()))
-	return &console.SilentError{Code: run.Violation.ExitCode()}
+	worst, verdict := sweep.WorstTrial(trials)
+	if verdict != run.Pass {
+		warn(o, "the store "+outcomes[verdict]+": brownout show "+worst.Dir())
+	}
+	return verdict
 }
 
 // printSweepSettings prints a row for each setting, with the mean and the confidence interval of the metric. If the

@@ -49,6 +49,10 @@ func measureJob(
 	})
 	live.ClearStatus()
 
+	// A run that ends with an error is repeated when the command resumes, which must not erase a failure of the store.
+	if verdict, _ := done.Result.StoreVerdict(); verdict == run.Violation || verdict == run.Fail {
+		done.Err = nil
+	}
 	if _, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
 	}

@@ -42,8 +42,8 @@ The scenario's longest fault, and those active with it, last for the whole
 experiment (see --during). With a stored run, compute the ranking again, for
 example for another --metric.
 
-Exit code: 3 if the run found a violation, 4 if no resource has a share clearly
-above 0, 0 otherwise.`,
+Exit code: 3 if the run found a violation, 1 if the store failed, 4 if it may
+have or no resource has a share clearly above 0, 0 otherwise.`,
 		Example: `  sudo brownout whatif scenario.yaml
   sudo brownout whatif steady --target etcd --set network.delay=5ms
   brownout whatif latest --metric 'p50(get)' -o json`,

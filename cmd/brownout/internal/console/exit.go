@@ -39,6 +39,14 @@ type SilentError struct{ Code int }
 
 func (s *SilentError) Error() string { return fmt.Sprintf("exit %d", s.Code) }
 
+// ExitWith returns the error that gives a command the exit code of its printed verdict. That is nil for a pass.
+func ExitWith(v run.Verdict) error {
+	if v == run.Pass {
+		return nil
+	}
+	return &SilentError{Code: v.ExitCode()}
+}
+
 // ExitCode maps an error to the documented exit code. It also prints the error, so commands do not print their own.
 func ExitCode(err error) int {
 	if err == nil {

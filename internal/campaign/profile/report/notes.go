@@ -178,8 +178,11 @@ func unmeasuredNotes(r profile.Results) (notes []string) {
 	return notes
 }
 
-// findingNotes describes the findings that no cell has repeated in a run of its own.
+// findingNotes describes the findings that no cell has repeated in a run of its own, and the suspected failures.
 func findingNotes(r profile.Results) (notes []string) {
+	for _, suspected := range r.Suspected {
+		notes = append(notes, fmt.Sprintf("The store may have failed in %s: %s.", suspected.Run, suspected.Why))
+	}
 	for _, finding := range r.Findings {
 		note := "In a run that no single cell accounts for, " + describeFinding(finding) + "."
 		isAttributed := slices.ContainsFunc(r.Cells, func(c profile.Cell) bool {

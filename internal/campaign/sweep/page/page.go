@@ -99,18 +99,21 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 // newHeader returns the top of the page. metric is the title of the main metric.
 func newHeader(d *sweep.Design, r sweep.Results, metric string) theme.Header {
 	header := theme.Header{Command: "sweep", Name: r.Name, Headline: headline(d, r, metric)}
+	if r.Verdict == run.Pass {
+		header.Label = "measured"
+		return header
+	}
+
+	header.Verdict = r.Verdict
 	switch {
-	case len(r.Violations) > 0:
-		header.Verdict = run.Violation
+	case r.Verdict == run.Violation:
 		header.Headline = "The store violated a guarantee in " + quantity.Plural(len(r.Violations), "run") + "."
+	case r.Verdict == run.Fail:
+		header.Headline = "The store failed during the sweep."
 	case r.Unfinished:
-		header.Verdict = run.Inconclusive
 		header.Label = "unfinished"
 	case len(r.Missing) > 0:
-		header.Verdict = run.Inconclusive
 		header.Label = "incomplete"
-	default:
-		header.Label = "measured"
 	}
 	return header
 }
