@@ -88,7 +88,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 // passed.
 func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested bool, err error) {
 	if !o.HasVerdict() && !o.Excused {
-		t.AddInconclusiveRun(&t.Report.Findings, r, o.Why)
+		t.AddInconclusiveRun(&t.Report.Findings, r, o.Outcome)
 		return false, nil
 	}
 	counts, blamed := b.slotResults(o.Events, o.At)

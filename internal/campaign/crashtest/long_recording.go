@@ -58,7 +58,7 @@ func (t *Tester) newLongRecordingJob(length time.Duration) *search.Job {
 // processLongRecording adds the rare file operations of a finished long recording to the report.
 func (t *Tester) processLongRecording(b batch, r search.Round, o search.RunResult) (bool, error) {
 	if !o.HasVerdict() {
-		t.AddInconclusiveRun(&t.Report.Findings, r, o.Why)
+		t.AddInconclusiveRun(&t.Report.Findings, r, o.Outcome)
 		return true, nil
 	}
 	// An ordinary run skips no operation and may share the host, so use only half of the rate that the store served.

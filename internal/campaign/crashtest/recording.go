@@ -76,7 +76,7 @@ func (t *Tester) newPreviewJob() *search.Job {
 // processRecordingRun extracts the kinds of file operation and the recovery time from a finished recording run.
 func (t *Tester) processRecordingRun(b batch, r search.Round, o search.RunResult) (bool, error) {
 	if !o.HasVerdict() {
-		t.AddInconclusiveRun(&t.Report.Findings, r, o.Why)
+		t.AddInconclusiveRun(&t.Report.Findings, r, o.Outcome)
 		return false, nil
 	}
 	var causes []opCause

@@ -266,7 +266,7 @@ func (h *Hunter) recordOutcome(s Session, r search.Round, o search.RunResult, f 
 		f.HostMayBeCause = o.Excused
 		f.Cases = []search.Case{s.lastPlans(1), s.lastPlans(len(s.Plans))}
 	case !o.HasVerdict():
-		h.AddInconclusiveRun(&h.Report.Findings, r, o.Why)
+		h.AddInconclusiveRun(&h.Report.Findings, r, o.Outcome)
 		return nil
 	}
 	return h.QueueFailure(&h.Report.Findings, f)

@@ -148,6 +148,27 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 			run.Fail, 6, "hunt.json run-1", "stuck-1.yaml",
 		},
 		{
+			"a slow recovery whose repeat loses a write", func(r search.Round) (run.Result, []run.Event, error) {
+				switch {
+				case r.Again:
+					return lost, nil, nil
+				case r.Seed > 1:
+					return cleanResult, nil, nil
+				}
+				return busy, unrecovered, nil
+			},
+			run.Inconclusive, 6, "hunt.json run-1 run-1.yaml", "an ordinary run failed",
+		},
+		{
+			"a store that fails to start once", func(r search.Round) (run.Result, []run.Event, error) {
+				if r.Seed > 1 {
+					return cleanResult, nil, nil
+				}
+				return run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, nil
+			},
+			run.Inconclusive, 6, "hunt.json run-1", "No verdict",
+		},
+		{
 			"inconclusive runs during shrinking", func(r search.Round) (run.Result, []run.Event, error) {
 				if r.Again && r.After < r.QuietPeriod() {
 					return run.Result{Why: "no record"}, nil, nil

@@ -240,8 +240,13 @@ func (l *Lab) dismissFailure(all *Findings, f Failure, attempt *shrinker) (err e
 	case tries == 0:
 		f.ShrinkSummary = "not confirmed, since the ordinary runs were inconclusive"
 	}
+	sawOtherFailure := l.sawOtherFailure.Swap(false)
+	if sawOtherFailure {
+		f.ShrinkSummary += "; an ordinary run failed in another way"
+	}
+
 	l.Logf("%s: %s", filepath.Base(f.Run), f.ShrinkSummary)
-	if f.HostMayBeCause && tries > 0 {
+	if f.HostMayBeCause && tries > 0 && !sawOtherFailure {
 		all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: f.Run, Why: f.Why})
 		return nil
 	}

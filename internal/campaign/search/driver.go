@@ -203,7 +203,7 @@ func (d *searchDriver) finishJob(e endedJob) error {
 	if e.err != nil {
 		return e.err
 	}
-	if e.cancelCause != nil && e.result.Broken == "" {
+	if e.cancelCause != nil && e.result.Broken == "" && !e.result.Stuck {
 		if errors.Is(e.cancelCause, errDeadline) { // The store may hang, so the search must not pass.
 			d.stopErr = d.newUnfinishedRunError(e.Label)
 		}

@@ -150,18 +150,23 @@ type FailedRecovery struct {
 type InconclusiveRun struct {
 	Run string `json:"run"`
 	Why string `json:"why"`
+	// NeverReady is set if the store failed to start, and no doubt explains that. The search then cannot pass.
+	NeverReady bool `json:"never_ready,omitempty"`
 }
 
 // VerdictOf returns the verdict of a search with the given numbers of runs and tested plans.
 func (f Findings) VerdictOf(runs, plans int) run.Verdict {
+	unconfirmed := f.UnconfirmedOrPending()
+	failedToStart := slices.ContainsFunc(f.InconclusiveRuns, func(r InconclusiveRun) bool { return r.NeverReady })
+
 	switch {
-	case len(f.Violations) > 0, slices.ContainsFunc(f.Pending, func(p Failure) bool { return p.IsProof }):
+	case len(f.Violations) > 0, slices.ContainsFunc(unconfirmed, func(u Finding) bool { return u.IsProof }):
 		return run.Violation
 	case len(f.FailedRecoveries) > 0:
 		return run.Fail
-	case f.isUnfinished():
+	case f.isUnfinished(), failedToStart:
 		return run.Inconclusive
-	case f.StopReason != "", len(f.UnconfirmedOrPending()) > 0, plans == 0, runs == len(f.InconclusiveRuns):
+	case f.StopReason != "", len(unconfirmed) > 0, plans == 0, runs == len(f.InconclusiveRuns):
 		return run.Inconclusive
 	}
 	return run.Pass

@@ -96,6 +96,7 @@ type Lab struct {
 	earlyRepro          *earlyReproduction // the reproduction that was started during the search since its last pause, or nil
 	dismissalsBySymptom map[string]int     // number of failures that did not reproduce, by symptom
 	draining            *atomic.Bool       // when set, no run may begin another plan or crash point
+	sawOtherFailure     *atomic.Bool       // set if an ordinary run failed, but not as the one that it repeated
 }
 
 // MaxInconclusiveRuns is the number of consecutive inconclusive runs that ends a search, since the next run would
@@ -116,6 +117,7 @@ func (l *Lab) Start(priorSearchTime time.Duration) {
 	l.priorSearchTime = priorSearchTime
 	l.dismissalsBySymptom = map[string]int{}
 	l.draining = new(atomic.Bool)
+	l.sawOtherFailure = new(atomic.Bool)
 }
 
 // SearchTime returns the total search time of this invocation and all earlier ones.
@@ -140,6 +142,7 @@ type RunResult struct {
 	// Requests is the number of requests that succeeded, and Writes the number of writes whose durability was checked.
 	Requests, Writes int
 
+	Failovers    *run.Failovers
 	Partitions   []run.Partition
 	MayHideStorm bool // see [run.Expectation.MayHideStorm]
 }
@@ -174,6 +177,7 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 		Writes: res.Durability.Acknowledged, Partitions: res.Partitions,
 		MayHideStorm: slices.ContainsFunc(res.Expectations, func(e run.Expectation) bool { return e.MayHideStorm }),
 	}
+	out.Failovers = res.Failovers
 	for _, phase := range res.Phases {
 		out.Requests += int(phase.Ops["all"].OK)
 	}
@@ -204,9 +208,10 @@ func StartedTrials(events []run.Event) (trials []run.TrialData) {
 }
 
 // AddInconclusiveRun records an inconclusive run.
-func (l *Lab) AddInconclusiveRun(all *Findings, r Round, why string) {
-	all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: r.Dir, Why: why})
-	l.Logf("%s: inconclusive: %s; saved in %s", r.Label, why, r.Dir)
+func (l *Lab) AddInconclusiveRun(all *Findings, r Round, o Outcome) {
+	unjudged := InconclusiveRun{Run: r.Dir, Why: o.Why, NeverReady: o.NeverReady}
+	all.InconclusiveRuns = append(all.InconclusiveRuns, unjudged)
+	l.Logf("%s: inconclusive: %s; saved in %s", r.Label, o.Why, r.Dir)
 }
 
 // Save writes a report into the output directory, so that a search that is killed can resume. If the search has not

@@ -49,6 +49,8 @@ type Outcome struct {
 
 	// ExitedUnderTracer is set if a node exited, and brownout's tracer may be the cause. The outcome is then unknown.
 	ExitedUnderTracer bool
+	// NeverReady is set if the store failed to start. No plan was tested, so the outcome is unknown.
+	NeverReady bool
 
 	EndedEarly string // why a run without a violation stopped injecting plans
 }
@@ -141,7 +143,8 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 // describeFailure sets the violated property and the time for a run with the verdict Fail.
 func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 	switch res.Reason {
-	case run.NeverReady: // The store never became ready, so no plan was tested.
+	case run.NeverReady:
+		o.NeverReady = true
 	case run.Hang:
 		o.Broken = Liveness
 		o.At = res.Progress.Start
@@ -211,7 +214,7 @@ func findStuckReplica(events []run.Event) (_ run.FailedNode, isStuck bool) {
 // classifyRunWithoutFailure fills in the outcome of a run that passed or was inconclusive. It decides whether the run
 // upheld all guarantees, or whether it may have failed to recover because of a busy host.
 func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run.Event) {
-	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
+	excusedHang := res.Progress.IsWithheldHang()
 	noCluster := slices.IndexFunc(res.Faults, run.Fault.MetNoCluster)
 	exitedUnderTracer := slices.ContainsFunc(c.Faults, Fault.tracesNode) && FirstUnexpectedExit(events) != nil
 	missed := res.Checklist.DescribeMissed()

@@ -91,7 +91,12 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 		},
 		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotRecovered}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
 		{"a node that never caught up in an inconclusive run", cleanResult, []run.Event{unsettled, end}, Outcome{At: AtEnd}},
-		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: AtEnd}},
+		{
+			"a store that never started",
+			run.Result{Verdict: run.Fail, Reason: run.NeverReady},
+			nil,
+			Outcome{At: AtEnd, NeverReady: true},
+		},
 	} {
 		got := Case{Load: builtinLoad, Expect: keyValueExpect}.OutcomeOf(tt.res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {

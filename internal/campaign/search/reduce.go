@@ -238,6 +238,9 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.RunRound(ctx, r)
 				failed[i] = f.isReproducedBy(o.Outcome)
+				if o.HasVerdict() && !o.Kept && !failed[i] {
+					l.sawOtherFailure.Store(true)
+				}
 				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.HasVerdict() || ctx.Err() != nil {
 					return err
 				}

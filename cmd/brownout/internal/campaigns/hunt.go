@@ -270,5 +270,5 @@ func isRunDirDisposable(r search.Round, res run.Result) bool {
 		return p.Outcome == run.MajorityStalled
 	})
 	mayBeEvidence := hasStall || r.NeedsReport
-	return err == nil && !mayBeEvidence && (o.Kept || (res.Interrupted && o.Broken == ""))
+	return err == nil && !mayBeEvidence && (o.Kept || (res.Interrupted && !o.HasVerdict()))
 }
