@@ -87,10 +87,6 @@ func (r Report) withCodeStalls(s summary.Summary) summary.Summary {
 		s.Headline += "; stalls at " + quantity.Plural(stalled, "function")
 		s.Reason = "in a stall, requests fail for longer than a failover may take; that violates no guarantee"
 	}
-	if r.reachedNoFunction() && r.VerdictOf(r.Runs, r.Plans) == run.Pass {
-		s.Verdict = r.Verdict()
-		s.Headline = "no function was reached in a hold with an outcome"
-	}
 	s.Sections = slices.Insert(s.Sections, failures, sections...)
 	s.Sections = append(s.Sections, r.Code.section())
 	return s

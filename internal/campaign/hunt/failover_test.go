@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/internal/campaign/search"
+	"brownout/internal/campaign/shard"
 	"brownout/internal/run"
 )
 
@@ -135,11 +136,14 @@ func huntWithFailovers(
 
 			outage := leaderOutagesOf(Plan{Faults: r.Faults})[0]
 			end := run.Event{T: int64(outage.For), Type: run.FaultHealed}
+			res := cleanResult
+			res.Failovers = &run.Failovers{Outages: 1}
 			if failoverTime < outage.For {
 				end = leaderEvent(failoverTime, "n2")
+				res.Failovers.Completed++
 			}
 			fired := run.Event{Type: run.FaultFired, Kind: outage.Kind, Nodes: []string{"n1"}}
-			return cleanResult, []run.Event{leaderEvent(-1, "n1"), fired, end}, nil
+			return res, []run.Event{leaderEvent(-1, "n1"), fired, end}, nil
 		}), t.TempDir())
 
 		h.Jobs, h.TimeLimit = jobs, 20*time.Minute
@@ -194,6 +198,39 @@ func TestHuntLengthensOutagesUntilTheStoreFailsOverOrCannot(t *testing.T) {
 
 	if never, _ := huntWithFailovers(t, time.Hour, 3); never.Failovers.Runs > 6 {
 		t.Errorf("a store without failover got %d runs of failover plans", never.Failovers.Runs)
+	}
+}
+
+func TestHuntWithoutAFailoverIsInconclusive(t *testing.T) {
+	slow, _ := huntWithFailovers(t, 12*time.Second, 3)
+	never, _ := huntWithFailovers(t, time.Hour, 3)
+
+	withoutMajority := never
+	withoutMajority.LeaderOutages = run.Failovers{}
+	inRandomPlan := never
+	inRandomPlan.LeaderOutages.Completed++
+	stuck := never
+	stuck.FailedRecoveries = []search.FailedRecovery{{Run: "run-1"}}
+	merged, err := Merge(shard.Set[Report]{Parts: []shard.Part[Report]{{State: never}}}, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, tt := range []struct {
+		name   string
+		report Report
+		want   run.Verdict
+	}{
+		{"a slow failover", slow, run.Pass},
+		{"no failover", never, run.Inconclusive},
+		{"no failover in any shard", merged, run.Inconclusive},
+		{"no majority could replace the leader", withoutMajority, run.Pass},
+		{"a failover in a random plan", inRandomPlan, run.Pass},
+		{"a finding", stuck, run.Fail},
+	} {
+		if got, shown := tt.report.Verdict(), tt.report.Summary().Verdict; got != tt.want || shown != tt.want {
+			t.Errorf("%s: got %s, shown as %s; want %s", tt.name, got, shown, tt.want)
+		}
 	}
 }
 

@@ -278,6 +278,7 @@ func (h *Hunter) addCoverage(s Session, r search.Round, o search.RunResult) erro
 	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
 		return err
 	}
+	h.Report.addLeaderOutages(o.Failovers)
 	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // A run without triggers records no file operations.
 		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool {
 			return !slices.Contains(h.Generator.replicas, op.Node) || op.Op == run.MissingFileOp

@@ -52,6 +52,8 @@ type Report struct {
 	Graphs *GraphCoverage `json:"graphs,omitempty"`
 	// Failovers is nil unless the hunt injects failover plans; see [Hunter.UseFailovers].
 	Failovers *FailoverCoverage `json:"failovers,omitempty"`
+	// LeaderOutages sums up [run.Result.Failovers] over the runs with a verdict, whatever their plans.
+	LeaderOutages run.Failovers `json:"leader_outages,omitzero"`
 	// Races is nil unless the hunt runs races; see [Hunter.UseFailovers].
 	Races    *RaceCoverage `json:"races,omitempty"`
 	Activity Activity      `json:"activity,omitzero"`
@@ -68,10 +70,30 @@ func (r Report) runsWithOwnNumbers() int {
 // Verdict returns the overall verdict. It is a pass only if some run had no violation and the store recovered from
 // every plan.
 func (r Report) Verdict() run.Verdict {
-	if r.reachedNoFunction() {
-		return r.VerdictOf(r.Runs, 0)
+	verdict := r.VerdictOf(r.Runs, r.Plans)
+	if r.whyUntested() != "" {
+		return run.Worst(verdict, run.Inconclusive)
 	}
-	return r.VerdictOf(r.Runs, r.Plans)
+	return verdict
+}
+
+// whyUntested returns why the hunt's plans missed what they were made for, or "".
+func (r Report) whyUntested() string {
+	switch {
+	case r.reachedNoFunction():
+		return "no function was reached in a hold with an outcome"
+	case r.Failovers.lacksFailover() && r.LeaderOutages.Outages > 0 && r.LeaderOutages.Completed == 0:
+		return r.LeaderOutages.String() + ", so no election was tested"
+	}
+	return ""
+}
+
+// addLeaderOutages adds the counts of a run or a shard, which may be nil.
+func (r *Report) addLeaderOutages(counts *run.Failovers) {
+	if counts != nil {
+		r.LeaderOutages.Outages += counts.Outages
+		r.LeaderOutages.Completed += counts.Completed
+	}
 }
 
 // coverageSummary returns a short description of the coverage for progress messages.

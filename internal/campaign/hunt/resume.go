@@ -120,6 +120,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		all.Runs += r.Runs
 		all.FaultSet = max(all.FaultSet, r.FaultSet)
 		all.Failovers = all.Failovers.plus(r.Failovers)
+		all.addLeaderOutages(&r.LeaderOutages)
 		all.Races = all.Races.plus(r.Races)
 		all.Calls = all.Calls.plus(r.Calls)
 		all.Graphs = all.Graphs.plus(r.Graphs)

@@ -36,7 +36,12 @@ func (r Report) Summary() summary.Summary {
 	rows := slices.Concat(others, r.activityRows(), r.callRows(), r.Graphs.rows(), r.Code.rows(), states,
 		r.missedCellRows(), r.countRows(), r.unreachedLimitRows(), r.unverifiedRows())
 	coverage := summary.Section{Rows: rows, Table: r.coverageTable(), Untried: r.untriedTable()}
-	return r.withCodeStalls(r.withStalls(r.Summarize(effort, coverage)))
+	s := r.Summarize(effort, coverage)
+	if verdict := r.Verdict(); verdict != s.Verdict {
+		s.Verdict = verdict
+		s.Headline = r.whyUntested()
+	}
+	return r.withCodeStalls(r.withStalls(s))
 }
 
 // clusterStateRows returns how often the plans reached each cluster state that they targeted.

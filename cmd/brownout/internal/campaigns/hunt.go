@@ -62,7 +62,8 @@ or Rust.
 
 Exit code: 3 if a guarantee was violated or the store hung after a plan that it
 must survive, 1 if a node did not recover after another plan, 4 if a
-failure did not reproduce or the hunt could not continue, 0 otherwise.`,
+failure did not reproduce, no outage of the leader led to a failover or the
+hunt could not continue, 0 otherwise.`,
 		Example: `  sudo brownout hunt --for 30m
   sudo brownout hunt --for 5m \
     --set target.config.bug=dirty-read --set target.config.allow_bugs=true
