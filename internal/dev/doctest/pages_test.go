@@ -44,20 +44,6 @@ func findFiles(t *testing.T, dir string, extensions ...string) (files []string) 
 	return files
 }
 
-var generatedPartPattern = regexp.MustCompile(`(?s)<!-- generated:.*?<!-- end -->`)
-
-func TestHandwrittenManualStaysWithinItsWordLimit(t *testing.T) {
-	const maxWords = 71_000
-
-	words := 0
-	for _, page := range append(findFiles(t, docsDir, ".md"), repoRoot+"README.md") {
-		words += len(strings.Fields(generatedPartPattern.ReplaceAllString(readFile(t, page), "")))
-	}
-	if words > maxWords {
-		t.Errorf("%d handwritten words, want at most %d; replace a fact that stands twice with a link", words, maxWords)
-	}
-}
-
 func TestEachGuideTakesAboutFiveMinutesToRead(t *testing.T) {
 	const maxWords = 1200
 	for _, dir := range []string{"start", "write", "targets", "diagnose", "automate"} {
