@@ -26,7 +26,8 @@ type Timeline struct {
 	Load   []LoadEntry `json:",omitempty"` // temporary changes of the client load, such as bursts
 	Repeat *Repeat     `json:",omitempty"` // how to repeat the faults, load entries and actions; nil to run them once
 
-	// NeedsFailover makes a run inconclusive if none of its outages of the leader ends in a failover.
+	// NeedsFailover claims that the store tolerates the loss of one node. A run is inconclusive if no outage of the
+	// leader ends in a failover, and fails if the store hangs while only one follower is away.
 	NeedsFailover bool `json:",omitempty"`
 
 	// Steered lets the load tool request the faults and actions while it runs, for at most TimeLimit. The other fields
@@ -63,8 +64,10 @@ func timelineSpec(t *Timeline, w *Workload) *spec.Spec {
 			},
 		}),
 		spec.Optional("repeat", repeatSpec(&t.Repeat)),
-		spec.Optional("needs_failover", spec.Bool("makes a run inconclusive if its faults stop the leader or cut it "+
-			"off, and no other node ever takes over (default false)", func(v bool) { t.NeedsFailover = v })),
+		spec.Optional("needs_failover", spec.Bool("claims that the store tolerates the loss of one node. A run is "+
+			"inconclusive if its faults stop the leader or cut it off, and no other node ever takes over. It fails "+
+			"if the store hangs while only one follower is away (default false)",
+			func(v bool) { t.NeedsFailover = v })),
 		spec.Optional("steered", spec.Bool("lets the load tool in `workload.command`, such as your own test, request "+
 			"the faults and actions at the URL in BROWNOUT_CONTROL. The tool runs once, and the run ends with it. An "+
 			"exit code other than 0 fails the run", func(v bool) { t.Steered = v })),

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/recordtest"
 )
 
@@ -15,9 +14,6 @@ type frozenCommand struct {
 	code int
 	want []string // parts of the output, in order; each run of white space counts as one space
 }
-
-// anyVerdict is the code of a [frozenCommand] that may reach a pass, a failure, a violation or an inconclusive result.
-const anyVerdict = -1
 
 // frozenCommands has the commands for each directory of the archive. A command may change its directory, so the first
 // one shows the stored result.
@@ -36,15 +32,15 @@ var frozenCommands = map[string][]frozenCommand{
 		{"report violation", 0, []string{"violation/report.html"}},
 		{"check violation", 3, []string{"VIOLATION single", "cas 32", "1 of 11 keys", "22 writes"}},
 	},
-	"dropped-keys": { // has a keys.dropped event
+	"dropped-keys": { // has a keys.dropped event, and 14 deletes that nobody sent
 		{"show dropped-keys", 0, []string{"cold-keys", "908 operations, 34 keys", "420 writes"}},
 		{"report dropped-keys", 0, []string{"dropped-keys/report.html"}},
-		{"check dropped-keys -o json", anyVerdict, []string{`"ops": 908`, `"keys": 34`}},
+		{"check dropped-keys", 3, []string{"VIOLATION", "14 of 34 keys", "17 of 420"}},
 	},
 	"old-leader": { // has stale reads of a replaced leader outside its history
 		{"show old-leader", 0, []string{"old-leader", "305 operations, 31 keys"}},
 		{"report old-leader", 0, []string{"old-leader/report.html"}},
-		{"check old-leader -o json", anyVerdict, []string{`"ops": 305`, `"keys": 31`}},
+		{"check old-leader", 0, []string{"? linearizable 305 operations, 31 keys", "3 of 4 reads of an old leader"}},
 	},
 	"whatif": {
 		{"show whatif", 0, []string{"50 % of p50(put)", "1.69ms"}},
@@ -113,8 +109,7 @@ func TestDirectoriesOfAnEarlierVersionOpen(t *testing.T) {
 func (c frozenCommand) check(t *testing.T, dir string) {
 	t.Helper()
 	stdout, stderr, code := runBrownoutIn(t, dir, strings.Fields(c.line)...)
-	isVerdict := code != console.ExitUsage && code < console.ExitUnsupported
-	if code != c.code && (c.code != anyVerdict || !isVerdict) {
+	if code != c.code {
 		t.Errorf("%s: exit %d, want %d\n%s", c.line, code, c.code, stderr)
 		return
 	}

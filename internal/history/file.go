@@ -63,7 +63,7 @@ func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (blankLine
 	if at, ok := f.(io.ReaderAt); ok && size > 0 && IsSpool(head) {
 		err = eachInSpool(at, size, take)
 	} else {
-		blankLines, err = readEach(in, size, borrow, take)
+		blankLines, err = readEach(in, size, borrow, keepAll, take)
 	}
 	if line, ok := errors.AsType[*LineError](err); ok {
 		return nil, fmt.Errorf("%s:%d: %w", name, line.Line, line.Err)
@@ -80,7 +80,7 @@ func ReadAll(r io.Reader) ([]Op, error) {
 }
 
 // ReadAny reads a history in JSON lines or the binary spool format. size is the length of the input in bytes, or 0 if
-// it is unknown. A truncated spool is an error. Blank lines are skipped.
+// it is unknown. A truncated spool is an error. Blank lines and the phase [Unchecked] are skipped.
 func ReadAny(in *bufio.Reader, size int64) ([]Op, LinePositions, error) {
 	var p opCollector
 	if head, err := in.Peek(len(spoolMagic)); err != nil && err != io.EOF {
@@ -88,7 +88,7 @@ func ReadAny(in *bufio.Reader, size int64) ([]Op, LinePositions, error) {
 	} else if !IsSpool(head) {
 		p.chunks = [][]Op{make([]Op, 0, estimateOpCount(in, size))}
 	}
-	places, err := readEach(in, size, false, p.add)
+	places, err := readEach(in, size, false, isChecked, p.add)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -98,16 +98,20 @@ func ReadAny(in *bufio.Reader, size int64) ([]Op, LinePositions, error) {
 // ReadEach is like [ReadAny], but passes each operation to take instead of collecting them. take must not retain its
 // argument.
 func ReadEach(in *bufio.Reader, size int64, take func(*Op)) (LinePositions, error) {
-	return readEach(in, size, true, take)
+	return readEach(in, size, true, isChecked, take)
 }
 
-func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (LinePositions, error) {
+func keepAll(*Op) bool { return true }
+
+func isChecked(o *Op) bool { return o.Phase != Unchecked }
+
+func readEach(in *bufio.Reader, size int64, borrow bool, keep func(*Op) bool, take func(*Op)) (LinePositions, error) {
 	head, err := in.Peek(len(spoolMagic))
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
 	if !IsSpool(head) {
-		return eachJSONLine(in, borrow, take)
+		return eachJSONLine(in, borrow, keep, take)
 	}
 	// The binary format takes only about 18 bytes per operation, so read the whole file into memory.
 	var all bytes.Buffer
@@ -115,7 +119,11 @@ func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (LinePo
 	if _, err := all.ReadFrom(in); err != nil {
 		return nil, err
 	}
-	return nil, eachInSpool(bytes.NewReader(all.Bytes()), int64(all.Len()), take)
+	return nil, eachInSpool(bytes.NewReader(all.Bytes()), int64(all.Len()), func(o *Op) {
+		if keep(o) {
+			take(o)
+		}
+	})
 }
 
 // eachInSpool calls take for each operation of a history in the binary spool format. It decodes in a separate

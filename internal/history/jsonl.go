@@ -125,13 +125,16 @@ func annotateTruncation(err error, text []byte, torn bool) error {
 
 // eachJSONLine calls take for each operation of a JSON lines history, and returns the positions of the blank lines. If
 // borrow is set, an operation's strings are valid only until take returns.
-func eachJSONLine(r io.Reader, borrow bool, take func(*Op)) (LinePositions, error) {
+func eachJSONLine(r io.Reader, borrow bool, keep func(*Op) bool, take func(*Op)) (LinePositions, error) {
 	var places LinePositions
 	line := 0
 	n := 0
 	shift := 0
 	for b := range decodeBlocks(r, borrow) {
 		for i := range b.ops {
+			if !keep(&b.ops[i]) {
+				continue
+			}
 			take(&b.ops[i])
 			n++
 			if line+int(b.opLines[i])+1-n != shift {

@@ -3,6 +3,7 @@ package history
 
 import (
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -60,11 +61,34 @@ type Op struct {
 	Call    int64  // actual send time; service time and linearizability count from here
 	Return  int64  // time of the reply or timeout
 	Node    string // the node that replied, or was tried last
-	Phase   string // [Preload], [Audit], [Background] or [Final]; empty for the measured load
+	Phase   string // [Preload], [Audit], [Background], [Unchecked] or [Final]; empty for the measured load
 	Error   string // error message, if the outcome is not ok
 	Data    Data   `json:",omitempty"` // the workload's payload; see [Payload]
 
 	Resent *Resent `json:",omitempty"` // nil unless the request was refused and sent again
+}
+
+// Clone returns a copy that shares no memory with o, for an operation whose strings a reader will reuse. It leaves out
+// the workload's payload.
+func (o *Op) Clone() Op {
+	c := *o
+	c.Data = ""
+	c.Kind = Kind(strings.Clone(string(c.Kind)))
+	c.Outcome = Outcome(strings.Clone(string(c.Outcome)))
+	for _, text := range []*string{&c.Key, &c.Node, &c.Phase, &c.Error} {
+		*text = strings.Clone(*text)
+	}
+
+	for _, value := range []**string{&c.Value, &c.Expect, &c.Result} {
+		if *value != nil {
+			*value = new(strings.Clone(**value))
+		}
+	}
+	if c.Resent != nil {
+		c.Resent = new(*c.Resent)
+		c.Resent.FirstError = strings.Clone(c.Resent.FirstError)
+	}
+	return c
 }
 
 // Resent describes a request that a client sent again within its timeout, because the earlier attempt certainly had no
@@ -84,7 +108,7 @@ func (o *Op) FirstAnswer() int64 {
 	return o.Return
 }
 
-// These are the values of [Op.Phase]. Operations with a phase are checked, but do not count in any metric.
+// These are the values of [Op.Phase]. Operations with a phase count in no metric.
 const (
 	Preload = "preload" // writes before the start of the run, whose times may be negative
 	Final   = "final"   // reads after healing
@@ -93,6 +117,10 @@ const (
 	// Background marks the operations of stateful clients, such as watchers. Such a client keeps its number after an
 	// unknown outcome. In a key-value load, it marks the writes of canary keys and the reads of particular nodes.
 	Background = "background"
+
+	// Unchecked marks the requests that the checks of the history leave out: reads whose answers the scenario makes no
+	// claim about, extra reads without an answer, and the requests that test whether the store serves at the end.
+	Unchecked = "unchecked"
 )
 
 // BackgroundIDBase is the offset that is added to the IDs of operations in the phase [Background].
@@ -101,14 +129,27 @@ const BackgroundIDBase = 100_000_000_000
 // AuditIDBase is the offset that is added to the IDs of the reads that check keys after a crash or failover.
 const AuditIDBase = 200_000_000_000
 
-// NewLeaderIDBase is the offset of the IDs of the reads that ask a new leader for the canary keys.
-const NewLeaderIDBase = 250_000_000_000
+// LeaderReadIDBase is the offset of the IDs of the other extra reads that go where the load's writes go.
+const LeaderReadIDBase = 250_000_000_000
 
 // CanaryIDBase is the offset of the IDs of the writes to canary keys, each of which is written only once.
 const CanaryIDBase = 300_000_000_000
 
+// CanaryKeyBase is the number of the first canary key. It is far above the keys of a load and of a store's own data,
+// and still fits in 31 bits.
+const CanaryKeyBase = 1_900_000_000
+
+// IsCanaryKey reports whether a key, such as k1900000001, is that of a canary.
+func IsCanaryKey(key string) bool {
+	n, err := strconv.Atoi(strings.TrimPrefix(key, "k"))
+	return err == nil && n >= CanaryKeyBase
+}
+
 // OldLeaderIDBase is the offset of the IDs of the reads that go to a leader after another node has replaced it.
 const OldLeaderIDBase = 400_000_000_000
+
+// ProbeIDBase is the offset of the IDs of the requests that test whether the store serves at the end.
+const ProbeIDBase = 450_000_000_000
 
 // ShortID returns an operation's ID for a label. It is "" for extra requests and retries, whose IDs have 12 digits or
 // more.
@@ -124,17 +165,18 @@ func IsCanaryWrite(id int64) bool { return CanaryIDBase <= id && id < OldLeaderI
 
 // IsOldLeaderRead reports whether the operation asked a leader for a write of its successor.
 func (o *Op) IsOldLeaderRead() bool {
-	return o.Phase == Background && OldLeaderIDBase <= o.ID && o.ID < PreloadIDBase
+	return o.IsUntimed() && OldLeaderIDBase <= o.ID && o.ID < ProbeIDBase
 }
 
 // IsReplicaRead reports whether the operation went to a particular replica, whatever the load's routing.
-func (o *Op) IsReplicaRead() bool {
-	return o.Phase == Background && AuditIDBase <= o.ID && o.ID < NewLeaderIDBase
-}
+func (o *Op) IsReplicaRead() bool { return o.IsUntimed() && o.ID < LeaderReadIDBase }
 
-// IsUntimed reports whether the operation is a canary write or a read of a particular node, which only the checks need.
+// IsProbe reports whether the operation tested that the store serves at the end.
+func (o *Op) IsProbe() bool { return o.IsUntimed() && o.ID >= ProbeIDBase }
+
+// IsUntimed reports whether the operation is a canary write, a probe or an extra read, which only the checks need.
 func (o *Op) IsUntimed() bool {
-	return o.Phase == Background && AuditIDBase <= o.ID && o.ID < PreloadIDBase
+	return (o.Phase == Background || o.Phase == Unchecked) && AuditIDBase <= o.ID && o.ID < PreloadIDBase
 }
 
 // PreloadIDBase is the ID of the first of the writes that fill the store before the run starts.

@@ -32,8 +32,11 @@ func (op *Op) checkEnums() error {
 	default:
 		return fmt.Errorf("outcome %q is not ok, fail or unknown", op.Outcome)
 	}
-	if op.Phase != "" && op.Phase != Final && op.Phase != Preload && op.Phase != Background && op.Phase != Audit {
-		return fmt.Errorf("phase %q is not %q, %q, %q or %q", op.Phase, Final, Preload, Audit, Background)
+	switch op.Phase {
+	case "", Final, Preload, Audit, Background, Unchecked:
+	default:
+		return fmt.Errorf("phase %q is not %q, %q, %q, %q or %q",
+			op.Phase, Final, Preload, Audit, Background, Unchecked)
 	}
 	return nil
 }

@@ -47,7 +47,8 @@ type Plan struct {
 	// disk and the CPUs that they need.
 	ComparedFaults []Fault `json:"compared_faults,omitempty"`
 
-	// NeedsFailover is set if the run proves nothing unless an outage of the leader ends in a failover.
+	// NeedsFailover is set if the run proves nothing unless an outage of the leader ends in a failover. The store must
+	// then also serve while one follower is away.
 	NeedsFailover bool `json:"needs_failover,omitempty"`
 
 	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
@@ -391,6 +392,9 @@ func (l Load) PoolSize() int { return max(l.Clients, l.MaxClients) }
 
 // IsSpread reports whether the load goes to all nodes.
 func (l Load) IsSpread() bool { return l.Endpoints == RouteAny || l.Endpoints == RouteRoundRobin }
+
+// HasGets reports whether the load's mix has the operation get.
+func (l Load) HasGets() bool { return slices.Contains(l.Kinds(), "get") }
 
 // These values of [Load.Endpoints] spread a load over all nodes.
 const (

@@ -14,6 +14,17 @@ type Search struct {
 	// MaxStall is the longest allowed period without an acknowledged write. A longer period fails the run, even if a
 	// node was not ready.
 	MaxStall time.Duration `json:"max_stall_ns"`
+	// WithoutFollower replaces Recover while only one follower is away. It is 0 in older runs, which allow any stall
+	// then.
+	WithoutFollower time.Duration `json:"without_follower_ns,omitempty"`
+}
+
+// MinHang returns the length from which a period without progress is a hang.
+func (s Search) MinHang(isFollowerAway bool) time.Duration {
+	if isFollowerAway {
+		return s.WithoutFollower
+	}
+	return s.Recover
 }
 
 // Trials divides a timeline into parts, called trials. A run starts each trial as soon as the store has recovered from

@@ -17,7 +17,6 @@ var eventDataTypes = map[EventType]reflect.Type{
 	CatchUpEnded: reflect.TypeFor[CatchUpData](),
 	ChecksListed: reflect.TypeFor[Checklist](),
 	ReplicasRead: reflect.TypeFor[ReplicaReadsData](),
-	KeysDropped:  reflect.TypeFor[KeyDropsData](),
 	TrialStarted: reflect.TypeFor[TrialData](),
 
 	ViolationFound: reflect.TypeFor[ViolationData](), FaultMeasured: reflect.TypeFor[MeasureData](),

@@ -62,9 +62,6 @@ const (
 	ChecksListed EventType = "checks.listed"
 	// ReplicasRead records the untimed reads of each replica. Data is a [ReplicaReadsData].
 	ReplicasRead EventType = "replicas.read"
-	// KeysDropped records that canaries were missing, and that the store also drops keys without any fault, as a cache
-	// does. Data is a [KeyDropsData].
-	KeysDropped EventType = "keys.dropped"
 	// TrialStarted records that a search begins its next trial, which is a generated fault plan or a crash point. Data
 	// is a [TrialData].
 	TrialStarted  EventType = "trial.started"
@@ -97,6 +94,8 @@ const (
 const (
 	ClusterNote = "cluster" // the cluster is up, and its setup has run
 	DetailNote  = "detail"  // a detail about the testbed, which the live display does not show
+	// IgnoredCanaryNote records that the store acknowledged a write of the test canary, and did not apply it.
+	IgnoredCanaryNote = "ignored_canary"
 	// WorkerCrashNote records that a process of Node, such as a forked worker, crashed while a function was delayed.
 	WorkerCrashNote = "worker_crash"
 	// TracedCrashNote is like WorkerCrashNote, for a crash with evidence against the tracer, such as a stray trap.

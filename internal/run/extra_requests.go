@@ -6,10 +6,11 @@ import "fmt"
 type ExtraRequests struct {
 	Writes int `json:"writes"` // of canaries
 	Reads  int `json:"reads"`  // audit reads, and reads of particular nodes
+	// FailedWrites counts those of Writes that were not acknowledged.
+	FailedWrites int `json:"failed_writes,omitempty"`
 
-	// StoreWasFull is set if the store refused new keys, so that the canaries ended and left their keys to the load.
-	StoreWasFull bool `json:"store_was_full,omitempty"`
-	// CrowdedOut has the IDs of the load's writes that it had refused by then. They count in no metric.
+	// CrowdedOut is set only in older runs, which moved the load's keys into those of the canaries if the store refused
+	// new ones. It has the IDs of the load's writes that were refused until then, which count in no metric.
 	CrowdedOut []int64 `json:"crowded_out,omitempty"`
 }
 
@@ -31,11 +32,4 @@ func (e *ExtraRequests) Describe() string {
 		count = "1 extra request"
 	}
 	return count + "; off with workload." + settings
-}
-
-// KeyDropsData is the data of a [KeysDropped] event.
-type KeyDropsData struct {
-	Canaries int `json:"canaries"` // those that were missing
-	// MayEvict is set if keys vanished as soon as others were added. The canaries may then have displaced the load's.
-	MayEvict bool `json:"may_evict,omitempty"`
 }

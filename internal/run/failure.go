@@ -9,6 +9,8 @@ type FailureData struct {
 	Nodes []FailedNode `json:"nodes,omitempty"`
 	// RequestError is the error of the request that the store did not serve, for [StageReads] and [StageWrites].
 	RequestError string `json:"request_error,omitempty"`
+	// OnlyNewKeys is set if that request was a write of a key that the store did not hold, and it served the others.
+	OnlyNewKeys bool `json:"only_new_keys,omitempty"`
 	// StillCatchingUp is set if every lagging replica was still applying entries when the wait ended.
 	StillCatchingUp bool `json:"advancing,omitempty"`
 	// MultipleLeadersSince is the time since which several nodes have claimed to be the leader, or 0 if it is unknown;

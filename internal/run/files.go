@@ -116,7 +116,7 @@ var eventTypes = []EventType{
 	PhaseStarted, PhaseHeld, PhaseReleased, LoadStarted, LoadEnded, FaultFired, FaultMeasured, FaultHealed,
 	FaultHealVerified, FaultFailed, FaultChanged, FaultRemoved, RoleMoved, FixApplied, FixMeasured,
 	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStalled, TestbedFailed, ReplicaState, ReplicasEqual,
-	NodesNotRecovered, StoreFailed, CatchUpEnded, ChecksListed, ReplicasRead, KeysDropped,
+	NodesNotRecovered, StoreFailed, CatchUpEnded, ChecksListed, ReplicasRead,
 	ViolationFound, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 	OverheadReport, CallsReport, ProxyReport, WaitsReport, TrafficReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,

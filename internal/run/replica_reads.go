@@ -8,7 +8,7 @@ import (
 // ReplicaReadsData is the data of a [ReplicasRead] event: the result of the untimed reads that go to each replica,
 // whatever the load's routing.
 type ReplicaReadsData struct {
-	// InHistory is set if the store promises linearizable reads on every replica, so that a stale read is a violation.
+	// InHistory is set if the scenario claims linearizable reads on every replica, so that a stale read is a violation.
 	InHistory bool           `json:"in_history,omitempty"`
 	Replicas  []ReplicaReads `json:"replicas,omitempty"`
 
@@ -26,21 +26,22 @@ type ReplicaReadsData struct {
 	// MayBeForwarded is set if a replica may have answered from another node's data. Equal answers then prove nothing.
 	MayBeForwarded bool `json:"may_be_forwarded,omitempty"`
 
+	// OldLeader is set only in older runs, whose histories lack the reads that were not checked.
 	OldLeader OldLeaderReads `json:"old_leader,omitzero"`
 }
 
 // OldLeaderReads counts the reads that asked a leader for a write of its successor.
 type OldLeaderReads struct {
 	Sent  int `json:"sent"`
-	Stale int `json:"stale"` // not counted if [ReplicaReadsData.InHistory] is set
+	Stale int `json:"stale"`
 }
 
-// ReplicaReads counts the untimed reads of one replica.
+// ReplicaReads describes the untimed reads of one replica.
 type ReplicaReads struct {
 	Node string `json:"node"`
-	// Answered counts the reads that followed a write to another node, and Stale those that returned an older value.
-	Answered int `json:"answered"`
-	Stale    int `json:"stale"`
+	// Answered and Stale are set only in older runs, whose histories lack the reads that were not checked.
+	Answered int `json:"answered,omitempty"`
+	Stale    int `json:"stale,omitempty"`
 	// ComparedKeys counts the keys whose final value was compared with another replica's.
 	ComparedKeys int `json:"compared_keys"`
 	// Error is set if the replica served reads before the load, but failed to after it.
@@ -70,8 +71,13 @@ func (f *FollowerReads) Scope() string {
 	return ", through " + f.Through
 }
 
-// AnyStale reports whether a read was stale. f may be nil.
-func (f *FollowerReads) AnyStale() bool { return f != nil && f.Stale+f.OldLeader.Stale > 0 }
+// CountStale returns the number of stale or wrong reads. f may be nil.
+func (f *FollowerReads) CountStale() int {
+	if f == nil {
+		return 0
+	}
+	return f.Stale + f.OldLeader.Stale
+}
 
 // Note returns a sentence on the stale reads, or "" if f is nil.
 func (f *FollowerReads) Note() string {
@@ -82,7 +88,7 @@ func (f *FollowerReads) Note() string {
 	var parts []string
 	add := func(what string, stale, all int, remedy string) {
 		if all > 0 {
-			parts = append(parts, fmt.Sprintf("%d of %d %s were stale", stale, all, what))
+			parts = append(parts, fmt.Sprintf("%d of %d %s were stale or wrong", stale, all, what))
 		}
 		if stale > 0 {
 			parts = append(parts, "to fail on them, "+remedy)

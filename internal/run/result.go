@@ -46,6 +46,7 @@ type Result struct {
 	Durability   Durability    `json:"durability"`
 	// Checks holds the results of check commands, and of the checks of workloads other than key-value.
 	Checks        []Check       `json:"checks,omitempty"`
+	Unclaimed     []Unclaimed   `json:"unclaimed,omitempty"`
 	Replicas      Replicas      `json:"replicas"`
 	Replication   *Replication  `json:"replication,omitempty"` // nil with one replica, and in older results
 	Checklist     Checklist     `json:"checklist,omitzero"`    // empty in older results
@@ -93,10 +94,11 @@ type WhyParts struct {
 	Note  string `json:"note,omitempty"` // the remarks that follow the expectation or the violation
 }
 
-// Names of the checks whose results are [Result.Consistency] and [Result.Durability].
+// Names of the checks whose results are [Result.Consistency], [Result.Durability] and [Result.Progress].
 const (
 	LinearizableCheck = "linearizable"
 	DurableCheck      = "durable"
+	ProgressCheck     = "progress"
 )
 
 // Stopped records how quickly a run was stopped after the online checker found a violation.
@@ -631,6 +633,19 @@ type Progress struct {
 	End   int64 `json:"end_ns"`
 	Tried int   `json:"tried"`           // number of writes sent from Start to End
 	Shard int   `json:"shard,omitempty"` // the shard to which these writes were sent
+
+	// OfReads is set if the period is one in which reads were sent and none succeeded, and Tried counts those.
+	OfReads bool `json:"of_reads,omitempty"`
+	// FollowerAway names the follower that was down or cut off in that period, if the others still had to serve.
+	FollowerAway string `json:"follower_away,omitempty"`
+}
+
+// Lack says what was missing in the period from Start to End.
+func (p Progress) Lack() string {
+	if p.OfReads {
+		return "no read was answered"
+	}
+	return "no write was acknowledged"
 }
 
 // Diagnosis is the root-cause analysis of slowdowns. It uses only what an operator could have seen, not the plan or the

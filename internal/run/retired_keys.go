@@ -11,7 +11,11 @@ import (
 // package drop them, and refuse every other unknown key.
 //
 // A row discards the stored value. If the value still matters, keep its field and convert it, as [Result.Upgrade] does.
-var RetiredKeys = []StoredKey{}
+var RetiredKeys = []StoredKey{
+	{File: EventsFile, Event: "keys.dropped"},
+	{File: EventsFile, Event: LoadEnded, Path: "extra_requests.store_was_full"},
+	{File: ResultFile, Path: "load.extra_requests.store_was_full"},
+}
 
 // A StoredKey names a JSON key of a stored file.
 type StoredKey struct {

@@ -119,6 +119,9 @@ func (r *Result) Upgrade() {
 	if r.Reason == LoadNotSent && strings.Contains(strings.ToLower(r.Why+r.Load.Why), "more clients") {
 		r.Load.MoreClients = true
 	}
+	if reads := r.Consistency.FollowerReads; r.Unclaimed == nil && reads.CountStale() > 0 {
+		r.Unclaimed = []Unclaimed{{Check: LinearizableCheck, Count: reads.CountStale(), Text: reads.Note()}}
+	}
 	for i := range r.Faults {
 		if f := &r.Faults[i]; f.Provider == "" && f.Remedy == "" {
 			f.Remedy = extractRemedy(f.Why)

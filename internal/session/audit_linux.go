@@ -8,6 +8,7 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/testbed"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
 )
@@ -29,6 +30,7 @@ func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.Audi
 	}
 	a := workload.AuditSpec{Replicated: p.Target.Nodes > 1}
 	a.ReadBeforeEveryWrite = a.Replicated && !hasLeader && (durable || linearizable) && !expectsMetrics
+	a.ClaimsLeaderReads = linearizable || testbed.ClaimsLeaderReadsByDefault(p, g)
 	if g == nil || cmp.Or(p.Load.Kind, catalog.Default) != catalog.Default {
 		return a
 	}

@@ -8,18 +8,10 @@ import (
 	"brownout/internal/testbed"
 )
 
-// loadWithCanaries returns nil unless the load has written canaries.
-func (s *session) loadWithCanaries() *generatedLoad {
-	if g, isGenerated := s.load.(*generatedLoad); isGenerated && g.wroteCanaries {
-		return g
-	}
-	return nil
-}
-
 // removeCanaries leaves the store with only the user's data, if check commands are about to inspect it.
 func (s *session) removeCanaries(ctx context.Context) error {
-	g := s.loadWithCanaries()
-	if g == nil || len(s.Plan.Checks) == 0 {
+	g, isGenerated := s.load.(*generatedLoad)
+	if !isGenerated || !g.wroteCanaries || len(s.Plan.Checks) == 0 {
 		return nil
 	}
 	defer cluster.StartWait(s.events.Emit, "the removal of the canaries").End()
@@ -30,20 +22,4 @@ func (s *session) removeCanaries(ctx context.Context) error {
 			"set workload.canaries: false", left)
 	}
 	return testbed.WrapStepError("remove the canaries", err)
-}
-
-// explainMissingCanaries records whether the store drops unused keys, if a canary was missing. That test writes to the
-// store, so it follows the check commands.
-func (s *session) explainMissingCanaries(ctx context.Context) error {
-	g := s.loadWithCanaries()
-	if g == nil || ctx.Err() != nil {
-		return nil
-	}
-	defer cluster.StartWait(s.events.Emit, "the test whether missing canaries have expired").End()
-
-	drops, err := g.ExplainMissingCanaries(ctx, s.loadSpec(), s.clock.Now())
-	if drops.Canaries > 0 {
-		s.events.Emit(run.Event{Type: run.KeysDropped, Data: run.Pack(drops)})
-	}
-	return testbed.WrapStepError("explain the missing canaries", err)
 }

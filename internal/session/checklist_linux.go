@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
@@ -50,23 +49,17 @@ func (s *session) replicaReadSpec() *workload.ReplicaReadSpec {
 	}
 
 	followsLeader := s.Plan.Load.Endpoints == selector.Leader
-	isPromised := testbed.PromisesLinearizableReplicas(s.Plan, s.manifest.Target.Guarantees)
-	isExpected := slices.ContainsFunc(s.Plan.Expect, func(e plan.Expectation) bool {
-		parsed, _ := expect.Parse(e.Text) // The scenario was validated.
-		return parsed.Kind == expect.Linearizable
-	})
 	hasFixedLeader := slices.ContainsFunc(s.Plan.Target.NodeGroups(), func(g plan.Group) bool {
 		program := s.Plan.Target.Of(g).Program
 		return g.Serves && program != nil && program.Leader.Node != ""
 	})
 
 	return &workload.ReplicaReadSpec{
-		Route:              *route,
-		InHistory:          isPromised,
-		OldLeaderInHistory: isPromised || isExpected || (s.Plan.Load.LimitsGuarantee && followsLeader),
-		HasLeader:          s.hasLeader(),
-		LeaderMayChange:    !hasFixedLeader && (s.hasLeader() || followsLeader),
-		HasFaults:          len(s.Plan.Faults) > 0,
+		Route:           *route,
+		IsLinearizable:  testbed.PromisesLinearizableReplicas(s.Plan, s.manifest.Target.Guarantees),
+		HasLeader:       s.hasLeader(),
+		LeaderMayChange: !hasFixedLeader && (s.hasLeader() || followsLeader),
+		HasFaults:       len(s.Plan.Faults) > 0,
 	}
 }
 

@@ -32,7 +32,7 @@ type generatedLoad struct {
 	s                  *session
 	workload           catalog.Workload
 	usesClientPrograms bool  // whether the clients are the user's own programs
-	hadFailures        bool  // whether some operations of the load did not succeed; set when Run returns
+	hadFailures        bool  // whether an operation of the load or a canary failed; set when Run returns
 	sent               int64 // the number of requests that the load sent; set when Run returns
 	wroteCanaries      bool  // set when Run returns
 }
@@ -90,7 +90,7 @@ func (g *generatedLoad) connect(ctx context.Context) error {
 
 func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
 	report, err := g.Generator.Run(ctx, g.s.loadSpec())
-	g.hadFailures = report.Fail+report.Unknown > 0
+	g.hadFailures = report.Fail+report.Unknown > 0 || (report.Extra != nil && report.Extra.FailedWrites > 0)
 	g.sent = report.Sent
 	g.wroteCanaries = report.Extra != nil && report.Extra.Writes > 0
 	return report, err
@@ -152,7 +152,9 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 			return err
 		}
 	}
-	if first.CanaryError != "" {
+	if first.IgnoredCanary {
+		s.events.Emit(run.Event{Type: run.Note, Kind: run.IgnoredCanaryNote, Text: first.CanaryError})
+	} else if first.CanaryError != "" {
 		s.emitWarning("no canary keys were written, so writes that the load overwrote were not checked for loss (%s); "+
 			"workload.canaries: false accepts that", first.CanaryError)
 	}

@@ -85,9 +85,6 @@ func (s *session) verifyFinalState(ctx context.Context) error {
 	if err == nil && healthy && settled {
 		err = errors.Join(s.removeCanaries(ctx), s.runChecks(ctx))
 	}
-	if err == nil {
-		err = s.explainMissingCanaries(ctx)
-	}
 	return cmp.Or(context.Cause(ctx), err)
 }
 

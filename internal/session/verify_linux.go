@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"brownout/internal/target/httpload"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
-	"brownout/internal/workload/catalog"
 )
 
 var (
@@ -42,10 +40,10 @@ func (g *generatedLoad) verify(
 			return err
 		}
 	}
-	if settled && g.wasDisrupted() {
-		return g.retryFailingRequests(ctx, record)
+	if !settled {
+		return nil
 	}
-	return nil
+	return g.retryFailingRequests(ctx, record)
 }
 
 // readBackRequests reads back the requests of an HTTP load. It waits for missing effects only if the nodes are ready
@@ -69,11 +67,6 @@ func (g *generatedLoad) readBackRequests(ctx context.Context, timeout time.Durat
 		Keys: int64(back.Keys), UnreadKeys: int64(back.Unread), DurationNS: int64(back.Elapsed),
 	})})
 	return nil
-}
-
-// wasDisrupted reports whether operations failed in a run with faults or actions.
-func (g *generatedLoad) wasDisrupted() bool {
-	return g.hadFailures && len(g.s.Plan.Faults)+len(g.s.Plan.Actions) > 0
 }
 
 // readBackAllKeys reads every written key. It records a failure if the nodes are ready and have caught up (settled),
@@ -100,76 +93,58 @@ func (g *generatedLoad) readBackAllKeys(
 			Keys: int64(back.Keys), UnreadKeys: int64(len(back.Missing)), DurationNS: int64(back.Elapsed),
 		})})
 	}()
+	if !settled || ctx.Err() != nil {
+		return err
+	}
+
 	// Nodes may report that they are ready but serve no request. Confirm that with a single client, since many
 	// concurrent clients can overload a correct store.
-	var failed *storeFailure
-	writes := slices.DeleteFunc(catalog.ProbeKinds(s.Plan.Load), history.Kind.IsRead)
-	switch {
-	case !settled || ctx.Err() != nil:
-	case len(back.Missing) > 0:
-		failed, err = g.confirmServing(ctx, s.loadSpec(), run.StageReads, g.workload.FinalRead(back.Missing[0]))
-		record(failed)
-		// the store serves a single client, so use a single client to read the remaining keys
-		if failed == nil && err == nil {
-			rest, err := g.ReadBack(ctx, s.loadSpec(), back.Missing, timeout)
-			if err != nil {
-				return fmt.Errorf("final reads: %w", err)
-			}
-			back.Missing = rest.Missing
-			return g.compareReplicas(ctx, settled)
+	if len(back.Missing) > 0 {
+		failed, err := g.confirmServing(ctx, s.loadSpec(), run.StageReads, g.workload.FinalRead(back.Missing[0]))
+		if failed != nil || err != nil {
+			record(failed)
+			return err
 		}
-	case g.wasDisrupted() && back.Keys > 0 && len(writes) > 0:
-		// This test write may use one of the load's keys: no recorded read follows it, so it cannot affect the
-		// consistency checks.
-		failed, err = g.confirmServing(ctx, s.loadSpec(), run.StageWrites,
-			g.workload.Probe(0, writes[0], catalog.FirstKey))
-		record(failed)
+
+		// The store serves a single client, so use a single client to read the remaining keys.
+		rest, err := g.ReadBack(ctx, s.loadSpec(), back.Missing, timeout)
+		if err != nil {
+			return fmt.Errorf("final reads: %w", err)
+		}
+		back.Missing = rest.Missing
+		if err := g.compareReplicas(ctx, settled); err != nil {
+			return err
+		}
 	}
-	return err
+	return g.retryFailingRequests(ctx, record)
 }
 
-// retryFailingRequests retries each kind of request of an HTTP load that has stopped working. Each kind is retried
-// separately, because one request may need a backend that the others do not.
+// retryFailingRequests retries each kind of request that was failing at the end of the load, because one kind may need
+// a backend that the others do not. No check reads after that, so it may write the load's keys.
 func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*storeFailure)) error {
-	keys, err := findOperationsThatStoppedWorking(g.s.path(run.SpoolFile))
+	if !g.hadFailures {
+		return nil
+	}
+	spec := g.s.loadSpec()
+	failing, err := workload.FindFailingRequests(spec.Load, history.ReadOpenSpool(spec.SpoolPath))
 	if err != nil {
 		return fmt.Errorf("find the failing requests: %w", err)
 	}
-	spec := g.s.loadSpec()
-	spec.Options[httpload.OptionProbe] = "true"
-	for i, name := range g.workload.Ops {
-		key, stopped := keys[history.Kind(name)]
-		if !stopped {
-			continue
+
+	if spec.Load.HTTP != nil {
+		spec.Options[httpload.OptionProbe] = "true"
+	}
+	for i, request := range failing {
+		failed, err := g.confirmServing(ctx, spec, run.StageWrites, g.workload.Probe(i, request.Kind, request.Key))
+		if failed != nil {
+			failed.OnlyNewKeys = request.IsNewKey
 		}
-		failed, err := g.confirmServing(ctx, spec, run.StageWrites, g.workload.Probe(i, history.Kind(name), key))
 		if failed != nil || err != nil {
 			record(failed)
 			return err
 		}
 	}
 	return nil
-}
-
-// findOperationsThatStoppedWorking finds the kinds of operation that have stopped working: they succeeded earlier in
-// the run, but their last attempt did not. It maps each kind to the key of its last successful operation. spool is the
-// path of the load's operation log.
-func findOperationsThatStoppedWorking(spool string) (map[history.Kind]string, error) {
-	worked := map[history.Kind]string{}
-	stopped := map[history.Kind]string{}
-	for op, err := range history.ReadOpenSpool(spool) {
-		switch {
-		case err != nil:
-			return nil, err
-		case op.Phase != "": // a read-back
-		case op.Outcome == history.OK:
-			worked[op.Kind] = op.Key
-			delete(stopped, op.Kind)
-		case worked[op.Kind] != "":
-			stopped[op.Kind] = worked[op.Kind]
-		}
-	}
-	return stopped, nil
 }
 
 // confirmServing retries one request with a single client, and returns a failure if the request never succeeds.

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/selector"
 	"brownout/internal/workload/catalog"
 )
 
@@ -63,7 +64,18 @@ func leavesLeasesToExpire(p *plan.Plan) bool {
 
 // PromisesLinearizableReplicas reports whether a stale read from any replica breaks the store's guarantees g.
 func PromisesLinearizableReplicas(p *plan.Plan, g *run.Guarantees) bool {
-	changesReadMode := slices.ContainsFunc(p.Operations(), func(f plan.Fix) bool { return f.Requested()["reads"] != nil })
 	isPromised := g != nil && g.Consistency.Promised == run.PromisedYes
-	return isPromised && !changesReadMode && !p.Load.LimitsGuarantee
+	return isPromised && !changesReadMode(p) && !p.Load.LimitsGuarantee
+}
+
+// ClaimsLeaderReadsByDefault reports whether a leader's stale read is a violation without an expectation. It is, unless
+// the store documents stale reads, or the scenario limits its guarantee to other nodes.
+func ClaimsLeaderReadsByDefault(p *plan.Plan, g *run.Guarantees) bool {
+	documentsStaleReads := g != nil && g.Consistency.Promised == run.PromisedNo
+	coversLeader := !p.Load.LimitsGuarantee || p.Load.Endpoints == selector.Leader
+	return coversLeader && !documentsStaleReads && !changesReadMode(p)
+}
+
+func changesReadMode(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Operations(), func(f plan.Fix) bool { return f.Requested()["reads"] != nil })
 }

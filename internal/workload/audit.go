@@ -25,9 +25,11 @@ type AuditSpec struct {
 	// AwaitConvergence makes the final reads retry until they return the latest value. It requires
 	// [AuditSpec.StaleReads].
 	AwaitConvergence bool `json:"converge,omitempty"`
-	// RereadOldValues is like AwaitConvergence, but the history keeps the stale read, which remains a violation. The
-	// wait only distinguishes it from a lost write.
+	// RereadOldValues is like AwaitConvergence, but the stale read remains a violation. The wait only distinguishes it
+	// from a lost write.
 	RereadOldValues bool `json:"reread,omitempty"`
+	// ClaimsLeaderReads is set if a stale answer from a leader, or from one that was just replaced, is a violation.
+	ClaimsLeaderReads bool `json:"claims_leader_reads,omitempty"`
 }
 
 // An AuditNotice is a message from the supervisor to the load generator about the state of the store. The load
@@ -123,8 +125,8 @@ func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
 	if final != nil && final("").Kind == history.Get && !s.Load.NoExtraReads {
 		a.auditedEpochs = make([]atomic.Uint32, max(s.Load.Keys, 0))
 	}
-	if countsStaleReads := s.ReplicaReads != nil && !s.ReplicaReads.InHistory; a.StaleReads || countsStaleReads {
-		a.versions = &versionTracker{keys: map[string]*keyVersions{}, onlyCounts: !a.StaleReads}
+	if a.StaleReads {
+		a.versions = &versionTracker{keys: map[string]*keyVersions{}}
 	}
 	return a
 }

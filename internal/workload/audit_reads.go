@@ -96,7 +96,7 @@ func (l *load) readBeforeWrite(slot int, key string, until time.Duration) histor
 	return l.readKey(r, key, until)
 }
 
-// readKey sends an audit read. It records the read in the history if the read succeeded and is not known to be stale.
+// readKey sends an audit read, and records it. A read that may be stale proves no loss, and the key is read again.
 func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply {
 	epoch := l.audit.epoch.Load()
 	req := l.workload.FinalRead(key)
@@ -109,21 +109,19 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 	op.Return = int64(l.clock.Now())
 	l.applyReply(&op, req, &rep, new(string))
 	l.audit.lastOpFailed.Store(op.Outcome != history.OK)
-	if op.Outcome != history.OK || !l.audit.versions.isCurrent(&op) {
-		return rep
-	}
-	l.audit.auditedEpoch(key).Store(epoch)
-	if r.log == nil {
-		r.log = l.rec.Log()
-		r.clientNumber = l.newClientNumber()
-	}
-	op.ID = history.AuditIDBase + l.audit.readCount.Add(1)
-	op.Client = r.clientNumber
 	if l.audit.StaleReads {
 		op.Data = "" // Drop the reply's payload, because a replica's revision may be old even if the value is current.
 	}
-	r.log.Add(&op)
-	l.checkOnline(&op)
+
+	if op.Outcome == history.OK && l.audit.versions.isCurrent(&op) {
+		l.audit.auditedEpoch(key).Store(epoch)
+		l.recordRead(&r.untimedLog, &op, history.AuditIDBase, true)
+		return rep
+	}
+
+	op.Phase = history.Background
+	goesWhereLoadReads := !l.bypassProxy && l.spec.Load.HasGets()
+	l.recordRead(&r.untimedLog, &op, history.LeaderReadIDBase, l.audit.ClaimsLeaderReads && goesWhereLoadReads)
 	return rep
 }
 

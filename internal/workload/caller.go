@@ -119,7 +119,6 @@ const apiMismatchInterval = 4
 func (c *caller) prepare(a *attempt, it plannedOp) {
 	c.sendToPlannedNode(a.slot)
 	kind := history.Kind(it.row.Kind)
-	it.row.Key = c.room.keyFor(kind, it.row.Key)
 	if it.paddedValue == "" && it.row.Value != "" {
 		it.paddedValue = c.spec.padding().PadForKind(kind, it.row.Value)
 	}
@@ -233,12 +232,7 @@ func (c *caller) record(a *attempt) {
 	op := c.buildOp(a)
 	sent := c.sent.Add(1)
 	c.applyReply(op, a.req, &a.rep, &c.result)
-	if rep := &a.rep; rep.Refusal != nil {
-		at := int64(rep.RefusedAt.Sub(c.clock.Time(0)))
-		op.Resent = &history.Resent{
-			Sends: rep.SendCount, FirstAnswer: min(max(at, op.Call), op.Return), FirstError: errorText(rep.Refusal),
-		}
-	}
+	op.Resent = c.describeResend(op, &a.rep)
 	if !op.Kind.IsRead() {
 		c.noteWrite(a.req, op.Outcome)
 	}
@@ -263,4 +257,18 @@ func (c *caller) record(a *attempt) {
 	}
 	c.meter.Add(opstats.LatencyRule{Timeout: int64(c.spec.Load.Timeout)}.Latency(op))
 	c.noteOutcome(op)
+}
+
+// describeResend returns nil unless the request of op was refused and sent again.
+func (p *pool) describeResend(op *history.Op, rep *history.Reply) *history.Resent {
+	if rep.Refusal == nil {
+		return nil
+	}
+
+	at := int64(rep.RefusedAt.Sub(p.clock.Time(0)))
+	return &history.Resent{
+		Sends:       rep.SendCount,
+		FirstAnswer: min(max(at, op.Call), op.Return),
+		FirstError:  errorText(rep.Refusal),
+	}
 }

@@ -2,7 +2,6 @@ package workload
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"brownout/internal/history"
@@ -12,20 +11,14 @@ import (
 // extra key that is left alone, so a replica that has lost it lacks it for good. Some canaries are changed or deleted
 // exactly once, which exposes a replica that keeps old data.
 //
-// The store is the user's, and may count, limit or drop its keys:
-//
-//   - canary_preflight.go finds out whether it can take canaries.
-//   - canary_room.go hands their keys to the load if it is full.
-//   - canary_removal.go removes them before the user's check commands run.
-//   - canary_drops.go tells their expiry or eviction from a loss.
+// The store is the user's. canary_preflight.go finds out whether it can take canaries, and canary_removal.go removes
+// them before the user's check commands run.
 
 const (
 	// maxCanaries limits the writes of canaries in one load.
 	maxCanaries = 2000
 	// maxCanaryBytes keeps the canaries from filling the store or a link.
 	maxCanaryBytes = 32
-	// canaryKeyBase is far above the keys of a load and of a store's own data, and still fits in 31 bits.
-	canaryKeyBase = 1_900_000_000
 	// rewritableCanaries is the number of canaries that are kept for a rewrite. They are older than the fault that
 	// calls for it, so every replica has them.
 	rewritableCanaries = 4
@@ -34,9 +27,7 @@ const (
 )
 
 // canaryKey returns the key of canary n. It has the usual form, because a client program may parse its number.
-func canaryKey(n int) string { return keyName(canaryKeyBase + n) }
-
-func isCanary(key string) bool { return keyNumber(key) >= canaryKeyBase }
+func canaryKey(n int) string { return keyName(history.CanaryKeyBase + n) }
 
 // A canaryWriter writes a load's canaries. Only one goroutine uses it, apart from the schedule, the detour and
 // abandonWrite.
@@ -52,6 +43,7 @@ type canaryWriter struct {
 	log          *history.Log
 	clientNumber int
 	writes       int
+	failedWrites int
 	rewrites     int
 
 	mu     sync.Mutex
@@ -103,12 +95,12 @@ func (l *load) awaitCanary() bool {
 	case <-l.untimed.sending.Done():
 		return false
 	case <-l.canaryWriter.schedule.due:
-		return l.untimed.sending.Err() == nil && !l.room.isFull.Load()
+		return l.untimed.sending.Err() == nil
 	}
 }
 
 func (l *load) mayWriteCanary() bool {
-	return l.untimed.awaiting.Err() == nil && !l.isUntimedPaused.Load() && !l.room.isFull.Load()
+	return l.untimed.awaiting.Err() == nil && !l.isUntimedPaused.Load()
 }
 
 // writeCanaryInTurn calls write in the next turn, unless the load ends first.
@@ -126,9 +118,7 @@ func (l *load) writeCanaryInTurn(write func(turn)) {
 
 func (l *load) insertCanary(state canaryState) {
 	w := &l.canaryWriter
-	write := l.sendCanary(w.kind, canaryKey(w.writes+1))
-	l.canaries.noteWrite(write, state)
-	l.room.noteWrite(write, true)
+	l.canaries.noteWrite(l.sendCanary(w.kind, canaryKey(w.writes+1)), state)
 }
 
 // rewriteCanary changes or deletes a canary if that is due, and reports whether it did. Appends need no change, because
@@ -149,7 +139,7 @@ func (l *load) rewriteCanary() bool {
 	return true
 }
 
-// sendCanary sends one write, and records it unless it certainly failed.
+// sendCanary sends one write, and records it.
 func (l *load) sendCanary(kind history.Kind, key string) *history.Op {
 	w := &l.canaryWriter
 	w.writes++
@@ -169,10 +159,8 @@ func (l *load) sendCanary(kind history.Kind, key string) *history.Op {
 	l.freeHTTPWorker(client)
 	if op.Outcome == history.OK {
 		w.detour.noteAcknowledgedCanary()
-	}
-	if kind == history.Delete && op.Outcome == history.OK && !l.knowsReplyToDelete() {
-		op.Outcome = history.Unknown
-		op.Error = "the load has no delete, so the reply to one was not tested"
+	} else {
+		w.failedWrites++
 	}
 
 	l.audit.versions.noteOutcome(op)
@@ -198,19 +186,8 @@ func (p *pool) newCanaryOp(id int64, kind history.Kind, key string) (*history.Op
 	return &op, req
 }
 
-// knowsReplyToDelete reports whether a successful reply to a delete is an acknowledgement. An HTTP API may also refuse
-// with 200, and its preflight learns only the replies to the load's operations.
-func (p *pool) knowsReplyToDelete() bool {
-	isHTTPAPI := p.spec.Load.RemovesKeys
-	return !isHTTPAPI || slices.Contains(p.spec.Load.Kinds(), string(history.Delete))
-}
-
 func (l *load) recordCanaryWrite(op *history.Op) {
 	w := &l.canaryWriter
-	if op.Outcome == history.Fail {
-		return
-	}
-
 	op.Client = w.clientNumber
 	w.log.Add(op)
 	if op.Outcome == history.Unknown {

@@ -22,6 +22,9 @@ const testCanary = 0
 // errCannotRemove rules out canaries in a run with check commands.
 var errCannotRemove = errors.New("the client cannot delete them, so the check commands would see them")
 
+// errNotApplied means that the store acknowledged a write of the test canary, but that no read showed its effect.
+var errNotApplied = errors.New("an acknowledged write had no effect")
+
 // A Remover is a client that knows whether a delete without a value would leave no trace of its key.
 type Remover interface {
 	CanRemove() bool
@@ -40,25 +43,25 @@ func canaryKind(load plan.Load) history.Kind {
 }
 
 // enableCanaries turns the canaries on if the store can take them safely. Otherwise it returns the reason.
-func (p *pool) enableCanaries(ctx context.Context) (whyNot string) {
+func (p *pool) enableCanaries(ctx context.Context) error {
 	load := p.spec.Load
 	kind := canaryKind(load)
 	if kind == "" {
-		return ""
+		return nil
 	}
 
 	client := &untimedClient{dialer: p.dialer, to: p.canaryCluster(), timeout: max(load.Timeout, minFinalTimeout)}
 	canDelete, err := p.testCanaries(ctx, client, kind)
 	if err != nil {
 		client.close()
-		return errorText(err)
+		return err
 	}
 
 	p.freeHTTPWorker(client)
 	p.canaryWriter.kind = kind
 	p.canaryWriter.canDelete = canDelete
 	p.canaryWriter.client = client
-	return ""
+	return nil
 }
 
 // canaryCluster returns where the canaries are written: to the leader, or else where the load goes.
@@ -82,14 +85,20 @@ func (p *pool) testCanaries(ctx context.Context, c *untimedClient, kind history.
 	ctx, cancel := context.WithTimeout(ctx, max(minCanaryTestTime, 2*c.timeout))
 	defer cancel()
 
-	if err := c.checkUnused(ctx, canaryKey(testCanary), canaryKey(testCanary+1), canaryKey(lastControl)); err != nil {
+	if err := c.checkUnused(ctx, canaryKey(testCanary), canaryKey(testCanary+1), canaryKey(maxCanaries)); err != nil {
 		return false, err
 	}
 	if err := c.writeAndReadBack(ctx, p.unrecordedInsert(kind, canaryKey(testCanary))); err != nil {
 		return false, err
 	}
 
-	canDelete = p.mayDelete() && c.deletes(ctx, canaryKey(testCanary))
+	remove := history.Request{Kind: history.Delete, Key: canaryKey(testCanary)}
+	canDelete = p.mayDelete() && isAnswered(c.do(ctx, remove))
+	if canDelete {
+		if _, err := c.repeatUntil(ctx, history.Request{Kind: history.Get, Key: remove.Key}, isAbsent); err != nil {
+			return false, fmt.Errorf("after a delete: %w", err)
+		}
+	}
 	if p.spec.HasCheckCommands && !canDelete {
 		return false, errCannotRemove
 	}
@@ -137,30 +146,22 @@ func (c *untimedClient) writeAndReadBack(ctx context.Context, write history.Requ
 	return err
 }
 
-// deletes sends one delete, and reports whether its key is absent within the client's timeout.
-func (c *untimedClient) deletes(ctx context.Context, key string) bool {
-	if !isAnswered(c.do(ctx, history.Request{Kind: history.Delete, Key: key})) {
-		return false
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	_, err := c.repeatUntil(ctx, history.Request{Kind: history.Get, Key: key}, isAbsent)
-	return err == nil
-}
-
-// repeatUntil sends a request until its reply is as expected, or ctx ends.
+// repeatUntil sends a request until its reply is as expected, or ctx ends. If only the answers were not as expected,
+// the error is [errNotApplied].
 func (c *untimedClient) repeatUntil(
 	ctx context.Context, req history.Request, isExpected func(history.Reply) bool,
 ) (reply history.Reply, _ error) {
-	var firstErr error
+	var cause error
 	succeeded := retryUntilOK(ctx, func() bool {
 		reply = c.do(ctx, req)
-		firstErr = cmp.Or(firstErr, reply.Err)
+		cause = cmp.Or(cause, reply.Err)
+		if isAnswered(reply) {
+			cause = errNotApplied
+		}
 		return isExpected(reply)
 	})
 	if !succeeded {
-		return reply, fmt.Errorf("%s %s: %w", req.Kind, req.Key, cmp.Or(firstErr, errors.New("the value is missing")))
+		return reply, fmt.Errorf("%s %s: %w", req.Kind, req.Key, cause)
 	}
 	return reply, nil
 }

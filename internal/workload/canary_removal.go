@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// canaryPassClients is the number of clients that remove or test the canaries after the load.
+	// canaryPassClients is the number of clients that remove the canaries after the load.
 	canaryPassClients = 8
 	// canaryPassTimeout is how long the store may then serve no request.
 	canaryPassTimeout = 5 * time.Second
@@ -20,7 +20,7 @@ const (
 // removeCanaries deletes the canaries after the final reads, and returns how many are left. Each of the given replicas
 // gets up to patience to apply that. The history does not have these deletes.
 func (p *pool) removeCanaries(ctx context.Context, replicas []string, patience time.Duration) (left int, _ error) {
-	keys := p.canaries.keysToRemove()
+	keys := p.canaries.keysIn(canaryKept, canaryRewritable, canaryInDoubt)
 	if len(keys) == 0 {
 		return 0, nil
 	}

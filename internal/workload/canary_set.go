@@ -3,7 +3,6 @@ package workload
 import (
 	"slices"
 	"sync"
-	"time"
 
 	"brownout/internal/history"
 )
@@ -15,22 +14,12 @@ const (
 	canaryKept       canaryState = iota // it has a value, and is never written again
 	canaryRewritable                    // it has a value, and may still be changed or deleted
 	canaryDeleted
-	canaryInDoubt    // the outcome of its latest write is unknown
-	canaryHandedOver // the load uses its key
+	canaryInDoubt // the outcome of its latest write is unknown
 )
 
 type canary struct {
-	key       string
-	state     canaryState
-	writtenAt time.Duration // the call of its latest write
-
-	wasFound      bool          // a read has returned a value
-	foundAbsentAt time.Duration // when a read first returned none, unless it was deleted; 0 if none has
-}
-
-// isMissing reports whether the canary had a value, which a read then did not find.
-func (c canary) isMissing() bool {
-	return c.foundAbsentAt != 0 && c.state != canaryHandedOver && (c.state != canaryInDoubt || c.wasFound)
+	key   string
+	state canaryState
 }
 
 // A canarySet holds the canaries that the store may have, in the order of their inserts. The zero value is empty.
@@ -55,14 +44,8 @@ func (s *canarySet) noteWrite(write *history.Op, state canaryState) {
 	c := s.byKey[write.Key]
 	if c == nil {
 		c = s.add(write.Key)
-	} else if write.Kind != history.Delete {
-		c.wasFound = true // It has a value whatever the outcome.
 	}
-
-	if c.state != canaryHandedOver {
-		c.state = state
-		c.writtenAt = time.Duration(write.Call)
-	}
+	c.state = state
 }
 
 func (s *canarySet) add(key string) *canary {
@@ -76,50 +59,9 @@ func (s *canarySet) add(key string) *canary {
 	return c
 }
 
-// noteRead records whether a read has found a canary. It ignores other keys.
-func (s *canarySet) noteRead(read *history.Op) {
-	if read.Outcome != history.OK || !isCanary(read.Key) {
-		return
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	switch c := s.byKey[read.Key]; {
-	case c == nil || c.state == canaryDeleted:
-	case read.Result != nil:
-		c.wasFound = true
-	case c.foundAbsentAt == 0:
-		c.foundAbsentAt = time.Duration(read.Return)
-	}
-}
-
-// isMissing reports whether a key is that of a missing canary.
-func (s *canarySet) isMissing(key string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	c := s.byKey[key]
-	return c != nil && c.isMissing()
-}
-
-// list returns a copy of the canaries.
-func (s *canarySet) list() (copies []canary) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	for _, c := range s.all {
-		copies = append(copies, *c)
-	}
-	return copies
-}
-
 // keys returns the keys of all canaries.
-func (s *canarySet) keys() (keys []string) {
-	for _, c := range s.list() {
-		keys = append(keys, c.key)
-	}
-	return keys
+func (s *canarySet) keys() []string {
+	return s.keysIn(canaryKept, canaryRewritable, canaryDeleted, canaryInDoubt)
 }
 
 // keysIn returns the keys of the canaries that are in one of the states.
@@ -135,33 +77,8 @@ func (s *canarySet) keysIn(states ...canaryState) (keys []string) {
 	return keys
 }
 
-// keysToRemove returns the keys that may have a value, apart from those that the load uses. A canary that was missing
-// is left for its last read.
-func (s *canarySet) keysToRemove() (keys []string) {
-	for _, c := range s.list() {
-		if c.state != canaryDeleted && c.state != canaryHandedOver && !c.isMissing() {
-			keys = append(keys, c.key)
-		}
-	}
-	return keys
-}
-
 // lastInserts returns the keys of up to n canaries that have a value, the latest one last.
 func (s *canarySet) lastInserts(n int) []string {
 	keys := s.keysIn(canaryKept, canaryRewritable)
 	return keys[max(len(keys)-n, 0):]
-}
-
-// handOver gives up the oldest canary that has a value, and returns its key. It returns "" if there is none.
-func (s *canarySet) handOver() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	for _, c := range s.all {
-		if c.state == canaryKept || c.state == canaryRewritable {
-			c.state = canaryHandedOver
-			return c.key
-		}
-	}
-	return ""
 }

@@ -24,7 +24,6 @@ type singleStore struct {
 	syncTime  time.Duration // of a write, during which it serves no other request
 
 	maxKeys      int           // it refuses further keys
-	capacity     int           // it evicts the least recently used key beyond this
 	ttl          time.Duration // from the latest write or read
 	failsOneIn   int           // it fails every nth write
 	cannotDelete bool
@@ -81,11 +80,6 @@ func (s *singleStore) dropKeys() {
 		isLost := now >= s.losesAt && s.lostWrites.contains(e.writtenAt)
 		return isLost || (s.ttl > 0 && now-e.usedAt > s.ttl)
 	})
-
-	if s.capacity > 0 && len(s.entries) > s.capacity {
-		byUse := func(a, b string) int { return int(s.entries[a].usedAt - s.entries[b].usedAt) }
-		delete(s.entries, slices.MinFunc(slices.Sorted(maps.Keys(s.entries)), byUse))
-	}
 }
 
 func (s *singleStore) apply(req history.Request) history.Reply {
@@ -128,7 +122,7 @@ type singleStoreTest struct {
 type singleStoreResult struct {
 	ops         []history.Op
 	extra       run.ExtraRequests
-	drops       run.KeyDropsData
+	failing     []FailingRequest
 	canaryError string
 	keysAtCheck []string // those that a check command would see
 	wasStopped  bool     // by the online checker
@@ -197,10 +191,11 @@ func (test *singleStoreTest) run(t *testing.T) (result singleStoreResult) {
 		must(err)
 	}
 	result.keysAtCheck = slices.Sorted(maps.Keys(test.store.entries))
-	result.drops, err = p.explainMissingCanaries(ctx)
+	recorded := history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len()))
+	result.failing, err = FindFailingRequests(test.spec.Load, recorded)
 	must(err)
 
-	for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
+	for op, err := range recorded {
 		must(err)
 		result.ops = append(result.ops, op)
 	}

@@ -28,7 +28,7 @@ func TestCanariesNeverReplaceDataOrReachACheckCommand(t *testing.T) {
 		wantLeft  int // keys in the canaries' range
 	}{
 		{"a row at their first key", seeded(1), "already has", 1},
-		{"a row at their last key", seeded(lastControl), "already has", 1},
+		{"a row at their last key", seeded(maxCanaries), "already has", 1},
 		{"check commands", withChecks(true), "", 0},
 		{"check commands, but no delete", withChecks(false), "cannot delete", 0},
 	} {
@@ -38,7 +38,7 @@ func TestCanariesNeverReplaceDataOrReachACheckCommand(t *testing.T) {
 		if hasCanaries != (tt.wantError == "") || !strings.Contains(got.canaryError, tt.wantError) {
 			t.Errorf("%s: %d canary writes, error %q", tt.name, got.extra.Writes, got.canaryError)
 		}
-		left := slices.DeleteFunc(got.keysAtCheck, func(key string) bool { return !isCanary(key) })
+		left := slices.DeleteFunc(got.keysAtCheck, func(key string) bool { return !history.IsCanaryKey(key) })
 		if len(left) != tt.wantLeft || got.isAccused(t) {
 			t.Errorf("%s: the store is accused, or has the keys %v", tt.name, left)
 		}
@@ -67,58 +67,38 @@ func TestEachCanaryIsRewrittenAtMostOnce(t *testing.T) {
 	}
 }
 
-func TestFullStoreRefusesNoCountedWriteBecauseOfTheCanaries(t *testing.T) {
-	for _, tt := range []struct {
-		name                string
-		store               func(*singleStore)
-		isPreloaded         bool
-		wantFull, wantError bool
-	}{
-		{"room for the load", func(s *singleStore) { s.maxKeys = 203 }, false, true, false},
-		{"room for the preloaded load", func(s *singleStore) { s.maxKeys = 203 }, true, true, false},
-		{"too small for the load", func(s *singleStore) { s.maxKeys = 150 }, false, true, true},
-		{"fails now and then", func(s *singleStore) { s.failsOneIn = 40 }, false, false, true},
-		{"fails often", func(s *singleStore) { s.failsOneIn = 3 }, false, false, true},
-	} {
-		got := runOnSingleStore(t, func(test *singleStoreTest) {
-			test.spec.Load.Keys = 200
-			test.spec.Load.Preload = tt.isPreloaded
-			test.store.cannotDelete = test.store.failsOneIn == 0
-			tt.store(&test.store)
-		})
+func TestRefusedCanariesAreRecordedAndTriedAgainAtTheEnd(t *testing.T) {
+	for maxKeys, wantNewKey := range map[int]bool{0: false, 30: true} {
+		got := runOnSingleStore(t, func(test *singleStoreTest) { test.store.maxKeys = maxKeys })
 
-		hasError := slices.ContainsFunc(got.ops, func(op history.Op) bool {
-			return op.Phase == "" && op.Outcome != history.OK && !slices.Contains(got.extra.CrowdedOut, op.ID)
-		})
-		if got.extra.StoreWasFull != tt.wantFull || hasError != tt.wantError || got.wasStopped || got.isAccused(t) {
-			t.Errorf("%s: %+v, counted errors: %t, stopped: %t", tt.name, got.extra, hasError, got.wasStopped)
+		refused := 0
+		for _, op := range got.ops {
+			if history.IsCanaryWrite(op.ID) && op.Outcome != history.OK {
+				refused++
+			}
+		}
+		last := got.failing[len(got.failing)-1]
+		if refused != got.extra.FailedWrites || (refused > 0) != wantNewKey || last.IsNewKey != wantNewKey {
+			t.Errorf("room for %d keys: %d refused canaries, %+v, to try again: %+v",
+				maxKeys, refused, got.extra, got.failing)
 		}
 	}
 }
 
-func TestMissingCanariesAccuseOnlyAStoreThatKeepsItsKeysWithoutAFault(t *testing.T) {
-	loses := func(from, to time.Duration) func(*singleStore) {
-		return func(s *singleStore) {
+func TestHistoryShowsEveryMissingCanaryAndHasOnlyRequestsThatWereSent(t *testing.T) {
+	for name, lose := range map[string]func(*singleStore){
+		"expires keys": func(s *singleStore) { s.ttl = 4 * time.Second },
+		"loses half a second": func(s *singleStore) {
 			s.losesAt = 6 * time.Second
-			s.lostWrites = period{from, to}
-		}
-	}
-
-	for _, tt := range []struct {
-		name                string
-		store               func(*singleStore)
-		isCache, wantAccuse bool
-	}{
-		{"correct", func(*singleStore) {}, false, false},
-		{"expires keys", func(s *singleStore) { s.ttl = 4 * time.Second }, true, false},
-		{"evicts keys", func(s *singleStore) { s.capacity = 35 }, true, false},
-		{"loses half a second", loses(2*time.Second, 2500*time.Millisecond), false, true},
-		{"loses its oldest keys", loses(0, 2*time.Second), false, true},
+			s.lostWrites = period{2 * time.Second, 2500 * time.Millisecond}
+		},
 	} {
-		got := runOnSingleStore(t, func(test *singleStoreTest) { tt.store(&test.store) })
+		got := runOnSingleStore(t, func(test *singleStoreTest) { lose(&test.store) })
 
-		if (got.drops.Canaries > 0) != tt.isCache || got.isAccused(t) != tt.wantAccuse || got.wasStopped {
-			t.Errorf("%s: %+v, accused: %t, stopped: %t", tt.name, got.drops, got.isAccused(t), got.wasStopped)
+		hasInventedOp := slices.ContainsFunc(got.ops, func(op history.Op) bool { return op.Node == "" })
+		if !got.isAccused(t) || hasInventedOp || got.wasStopped {
+			t.Errorf("%s: accused: %t, invented: %t, stopped: %t",
+				name, got.isAccused(t), hasInventedOp, got.wasStopped)
 		}
 	}
 }

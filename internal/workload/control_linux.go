@@ -50,7 +50,6 @@ type controlReply struct {
 	Readable     []string             `json:"readable,omitempty"`
 	ReplicaReads run.ReplicaReadsData `json:"replica_reads,omitzero"`
 	CanariesLeft int                  `json:"canaries_left,omitempty"`
-	KeyDrops     run.KeyDropsData     `json:"key_drops,omitzero"`
 
 	LeaderQueryNode string `json:"role_of,omitempty"` // asks the supervisor to query this node for the leader
 	QueryID         int64  `json:"question,omitempty"`

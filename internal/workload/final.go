@@ -53,17 +53,6 @@ func (b keyBitmap) add(key string) {
 	}
 }
 
-func (b keyBitmap) remove(key string) {
-	if i := keyNumber(key); i >= 0 && i/64 < len(b) {
-		b[i/64].And(^uint64(1 << (i % 64)))
-	}
-}
-
-func (b keyBitmap) has(key string) bool {
-	i := keyNumber(key)
-	return i >= 0 && i/64 < len(b) && b[i/64].Load()&(1<<(i%64)) != 0
-}
-
 func (b keyBitmap) keys() (keys []string) {
 	for i := range b {
 		for word, bit := b[i].Load(), 0; bit < 64; bit++ {
@@ -100,10 +89,9 @@ func (p *pool) writtenKeys() (keys []string) {
 
 func keyName(n int) string { return "k" + strconv.Itoa(n) }
 
-// finalReads reads each key until a read succeeds, and gives up when no read has succeeded for timeout. For each key it
-// records the successful read, or else the last failed read, in the history's phase "final". It returns the keys
-// without a successful read, including those that it never tried. Before it returns, it waits for the actors to read
-// their remaining data.
+// finalReads reads each key until a read succeeds, and gives up when no read has succeeded for timeout. It returns the
+// keys without a successful read, including those that it never tried. Before it returns, it waits for the actors to
+// read their remaining data.
 func (p *pool) finalReads(
 	ctx context.Context, d Dialer, keys []string, timeout time.Duration, notify func(LoadUpdate),
 ) (missing []string, err error) {
@@ -146,51 +134,16 @@ func (p *pool) readKeys(
 	began := p.clock.Now()
 	maxWait := min(p.audit.maxWaitForLatestValue(), timeout/2)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
-		req := p.workload.FinalRead(keys[n])
-		op := history.Op{ID: p.maxOpID.Add(1), Client: c.clientNumber, Key: keys[n], Kind: req.Kind, Phase: pass.phase}
-		op.Data = history.Payload(req.Kind, req.Data, "")
-		defer c.record(&op)
-
-		mustRecordOldValue := !p.audit.AwaitConvergence
 		return retryUntilOK(ctx, func() bool {
-			op.Call = int64(p.clock.Now())
-			op.Error = ""
-			op.Result = nil
-			rep := c.doWithTimeout(ctx, max(minFinalTimeout, p.spec.Load.Timeout), req)
-			op.Due = op.Call
-			op.Return = int64(p.clock.Now())
-			p.applyReply(&op, req, &rep, new(string))
-			if op.Outcome != history.OK {
-				return false
-			}
-			p.canaries.noteRead(&op)
-			if _, inDoubt := p.inDoubtKeys.Load(op.Key); inDoubt {
-				if before, _ := seen.Swap(op.Key, op.Data); before != op.Data {
+			read, isLast := p.tryFinalRead(ctx, c, keys[n], began, maxWait)
+			if _, inDoubt := p.inDoubtKeys.Load(read.Key); inDoubt && read.Outcome == history.OK {
+				if before, _ := seen.Swap(read.Key, read.Data); before != read.Data {
 					differs.Store(true)
 				}
 			}
-			if maxWait == 0 || p.audit.versions.isCurrent(&op) {
-				return true
-			}
 
-			if op.Result == nil && p.canaries.isMissing(op.Key) && !p.awaitsMissingCanaries {
-				// It may have expired, and so might the load's keys during the wait; see [pool.explainMissingCanaries].
-				op.Phase = history.Background
-				return true
-			}
-			if waited := time.Duration(op.Call) - began; waited >= maxWait {
-				req.Data = payload.Waited(waited)
-				p.applyReply(&op, req, &rep, new(string))
-				return true
-			}
-			if mustRecordOldValue { // The read violates linearizability, even if the latest value turns up.
-				mustRecordOldValue = false
-				stale := op
-				stale.ID = p.maxOpID.Add(1)
-				stale.Phase = history.Background
-				c.record(&stale)
-			}
-			return false
+			c.record(read)
+			return isLast
 		})
 	})
 	for _, n := range missed {
@@ -198,6 +151,36 @@ func (p *pool) readKeys(
 	}
 	slices.Sort(missing)
 	return missing, differs.Load(), err
+}
+
+// tryFinalRead reads a key once. An old value can prove a loss only from maxWait after began, and is read again until
+// then.
+func (p *pool) tryFinalRead(
+	ctx context.Context, c *passClient, key string, began, maxWait time.Duration,
+) (read *history.Op, isLast bool) {
+	req := p.workload.FinalRead(key)
+	read = &history.Op{ID: p.maxOpID.Add(1), Client: c.clientNumber, Key: key, Kind: req.Kind, Phase: history.Final}
+	read.Data = history.Payload(req.Kind, req.Data, "")
+
+	read.Call = int64(p.clock.Now())
+	read.Due = read.Call
+	reply := c.doWithTimeout(ctx, max(minFinalTimeout, p.spec.Load.Timeout), req)
+	read.Return = int64(p.clock.Now())
+	p.applyReply(read, req, &reply, new(string))
+
+	switch waited := time.Duration(read.Call) - began; {
+	case read.Outcome != history.OK:
+		return read, false
+	case maxWait == 0 || p.audit.versions.isCurrent(read):
+		return read, true
+	case waited >= maxWait:
+		req.Data = payload.Waited(waited)
+		p.applyReply(read, req, &reply, new(string))
+		return read, true
+	}
+
+	read.Phase = history.Background // It violates linearizability, even if the latest value turns up.
+	return read, false
 }
 
 // maxWaitForLatestValue returns how long the final reads reread a key that has an old value.

@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -31,6 +32,9 @@ type FirstWrite struct {
 	ReadBackError string `json:"read_back_error,omitempty"`
 	// CanaryError says why the load has no canary keys although it should, or is "".
 	CanaryError string `json:"canary_error,omitempty"`
+	// IgnoredCanary is set if the reason is that the store acknowledged a write of the test canary, but did not apply
+	// it.
+	IgnoredCanary bool `json:"ignored_canary,omitempty"`
 }
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
@@ -92,7 +96,10 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 	out.IsAcknowledged = ok
 	if ok {
 		p.testKey = key
-		out.CanaryError = p.enableCanaries(ctx)
+		if err := p.enableCanaries(ctx); err != nil {
+			out.CanaryError = errorText(err)
+			out.IgnoredCanary = errors.Is(err, errNotApplied)
+		}
 	} else {
 		out.Refusal = w.mostFrequentError()
 	}

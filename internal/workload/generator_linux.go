@@ -468,7 +468,7 @@ func (g *Generator) CompareReplicas(ctx context.Context, s Spec, want ReplicaCom
 	return a.ReplicaReads, err
 }
 
-// canaryPassTimeLimit guards against a hung process while the canaries are removed or tested.
+// canaryPassTimeLimit guards against a hung process while the canaries are removed.
 const canaryPassTimeLimit = 10 * time.Minute
 
 // RemoveCanaries deletes the canaries, waits up to patience for the replicas to follow, and returns how many are left.
@@ -479,16 +479,6 @@ func (g *Generator) RemoveCanaries(
 	call := controlCall{Verb: "remove_canaries", Spec: &s, Comparison: want}
 	a, err := g.callWithTimeout(ctx, canaryPassTimeLimit+patience, call)
 	return a.CanariesLeft, err
-}
-
-// ExplainMissingCanaries tests whether the store drops unused keys, if a canary was missing. The test writes to the
-// store. elapsed is the time since the start of the load.
-func (g *Generator) ExplainMissingCanaries(
-	ctx context.Context, s Spec, elapsed time.Duration,
-) (run.KeyDropsData, error) {
-	call := controlCall{Verb: "explain_canaries", Spec: &s}
-	a, err := g.callWithTimeout(ctx, canaryPassTimeLimit+maxExpiryWait(elapsed), call)
-	return a.KeyDrops, err
 }
 
 // Finish writes the history and ends the process. If the process has already exited, Finish recovers the history from

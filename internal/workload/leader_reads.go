@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/clock"
 	"brownout/internal/history"
-	"brownout/internal/run"
 )
 
 // The load's clients leave a leader that stops answering, so they miss what it answers when it resumes. It may then
@@ -35,6 +34,7 @@ type tenure struct {
 	node      string
 	shard     int
 	since     int64
+	firstKey  string        // of the write that began the tenure
 	keepalive chan struct{} // wakes one of the readers
 	usedAt    int64         // when it last did so
 
@@ -62,7 +62,6 @@ type leaderReaders struct {
 	latest   map[nodeShard]*tenure
 	impaired []string // see [AuditNotice.Impaired]
 	severed  []string // see [AuditNotice.Severed]
-	counts   run.OldLeaderReads
 }
 
 func (r *leaderReaders) shardOf(key string) int {
@@ -116,7 +115,7 @@ func (l *load) noteLeaderWrite(write *history.Op) {
 	t := r.current[shard]
 	switch {
 	case t == nil || t.active.Err() != nil:
-		l.beginTenure(replica, shard)
+		l.beginTenure(replica, shard, write.Key)
 	case t.node == write.Node:
 		t.keepAlive(write.Return, len(r.current))
 	case write.Call >= t.since+int64(minTenure):
@@ -126,7 +125,7 @@ func (l *load) noteLeaderWrite(write *history.Op) {
 			}
 		}
 		t.end()
-		l.beginTenure(replica, shard)
+		l.beginTenure(replica, shard, write.Key)
 	}
 }
 
@@ -139,7 +138,7 @@ func (t *tenure) keepAlive(now int64, shards int) {
 }
 
 // beginTenure starts the readers of a new leader. The caller holds l.leaders.mu.
-func (l *load) beginTenure(leader *replicaReader, shard int) {
+func (l *load) beginTenure(leader *replicaReader, shard int, firstKey string) {
 	readers := 1
 	if l.spec.ReplicaReads.HasFaults && !l.clientsAreCostly() {
 		readers = max(min(l.spec.Load.Clients/clientsPerLeaderReader, maxLeaderReaders)/max(l.spec.Shards, 1), 1)
@@ -149,6 +148,7 @@ func (l *load) beginTenure(leader *replicaReader, shard int) {
 		node:         leader.node,
 		shard:        shard,
 		since:        int64(l.clock.Now()),
+		firstKey:     firstKey,
 		usedAt:       int64(l.clock.Now()),
 		keepalive:    make(chan struct{}, 1),
 		successorKey: make(chan string, readers),
@@ -189,31 +189,32 @@ func (l *load) readCanariesFromNewLeader(ctx context.Context, t *tenure, client 
 	stride := 1 + len(canaries)/maxCanariesPerLeader
 
 	for i := len(canaries) - 1; i >= 0; i -= stride {
-		read := l.readFromNewLeader(ctx, t, client, canaries[i])
-		if read == nil {
+		if !l.readFromNewLeader(ctx, t, client, canaries[i]) {
 			return
 		}
-
-		if mayBeStale := !l.audit.versions.isCurrent(read); !mayBeStale {
-			read.Phase = history.Audit
-		}
-		l.recordUntimedRead(client, read, history.NewLeaderIDBase)
-		l.checkOnline(read)
 	}
 }
 
-// readFromNewLeader repeats a read until it is answered. It returns nil if that takes too long, or the tenure ends.
-func (l *load) readFromNewLeader(ctx context.Context, t *tenure, client *untimedClient, key string) *history.Op {
+// readFromNewLeader repeats a read until it is answered. It returns false if that takes too long, or the tenure ends.
+func (l *load) readFromNewLeader(ctx context.Context, t *tenure, client *untimedClient, key string) bool {
 	for giveUpAt := clock.Never; l.clock.Now() < giveUpAt; {
 		read := l.readInTurn(ctx, t, client, key)
-		if read == nil || read.Outcome == history.OK {
-			return read
+		if read == nil {
+			return false
+		}
+
+		if canProveLoss := read.Outcome == history.OK && l.audit.versions.isCurrent(read); canProveLoss {
+			read.Phase = history.Audit
+		}
+		l.recordRead(&client.untimedLog, read, history.LeaderReadIDBase, true)
+		if read.Outcome == history.OK {
+			return true
 		}
 
 		giveUpAt = min(giveUpAt, time.Duration(read.Call)+2*client.timeout)
 		sleepFor(t.active, replicaRetryPause)
 	}
-	return nil
+	return false
 }
 
 // readInTurn reads a key from a leader in the next turn. It returns nil if the tenure or the load ends first.
@@ -240,7 +241,7 @@ func (l *load) readInTurn(ctx context.Context, t *tenure, client *untimedClient,
 func (l *load) awaitSuccessor(ctx context.Context, t *tenure, client *untimedClient) (key string) {
 	for l.spec.ReplicaReads.HasFaults && t.active.Err() == nil && l.untimed.sending.Err() == nil {
 		if !l.replicas.named(t.node).isSpared.Load() {
-			l.readInTurn(ctx, t, client, l.testKey)
+			l.keepConnectionOpen(ctx, t, client)
 		}
 		select {
 		case <-t.keepalive:
@@ -256,6 +257,14 @@ func (l *load) awaitSuccessor(ctx context.Context, t *tenure, client *untimedCli
 	return key
 }
 
+func (l *load) keepConnectionOpen(ctx context.Context, t *tenure, client *untimedClient) {
+	if read := l.readInTurn(ctx, t, client, t.firstKey); read != nil {
+		l.replicas.noteRead(t.node, read)
+		isClaimed := l.audit.ClaimsLeaderReads && l.spec.Load.HasGets()
+		l.recordRead(&client.untimedLog, read, history.LeaderReadIDBase, isClaimed)
+	}
+}
+
 // askOldLeader reads a key that the node's successor has written. A refusal or a redirect is a correct answer.
 func (l *load) askOldLeader(ctx context.Context, client *untimedClient, key string) {
 	// A node may close its connections when it steps down. Only an HTTP server also does so for no reason.
@@ -264,16 +273,7 @@ func (l *load) askOldLeader(ctx context.Context, client *untimedClient, key stri
 	}
 
 	client.timeout = oldLeaderTimeout
-	read, isStale := l.readAfterWrite(ctx, client, key)
-	if read.Outcome == history.OK && l.spec.ReplicaReads.OldLeaderInHistory {
-		l.recordUntimedRead(client, read, history.OldLeaderIDBase)
-		l.checkOnline(read)
-	}
-
-	l.leaders.mu.Lock()
-	defer l.leaders.mu.Unlock()
-	l.leaders.counts.Sent++
-	if isStale {
-		l.leaders.counts.Stale++
-	}
+	read := l.readUntimed(ctx, client, key)
+	l.replicas.noteRead(client.node, read)
+	l.recordRead(&client.untimedLog, read, history.OldLeaderIDBase, l.audit.ClaimsLeaderReads)
 }

@@ -82,7 +82,6 @@ func (p *pool) preload(ctx context.Context, d Dialer, notify func(LoadUpdate)) e
 // noteWriteBeforeLoad tells the checks of a write that may have taken effect.
 func (p *pool) noteWriteBeforeLoad(op *history.Op) {
 	p.checkOnline(op)
-	p.room.held.add(op.Key)
 	p.writtenBitmap.add(op.Key)
 	p.audit.noteWrite(op.Key, firstEpoch)
 	if op.Value != nil {

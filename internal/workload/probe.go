@@ -10,7 +10,7 @@ import (
 )
 
 // A Probe is one request that tests whether the store serves. A single client sends it to the leader until it succeeds
-// or its time is up. It is not recorded in the history.
+// or its time is up. The history has each attempt, in the phase [history.Unchecked].
 type Probe struct {
 	Request history.Request `json:"request"`
 	Timeout time.Duration   `json:"within_ns"`
@@ -27,27 +27,43 @@ type Refusal struct {
 	Injected bool   `json:"injected,omitempty"` // the error is [ErrInjected]
 }
 
-// send repeats the probe's request, and returns nil if the request succeeded in time ([Probe.Timeout]). Each attempt
+// sendProbe repeats a probe's request, and returns nil if the store served it in time ([Probe.Timeout]). Each attempt
 // gets a third of that time, or the load's timeout if that is longer.
-func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
-	c, err := d.Dial(ctx, s.leaderCluster())
-	if err != nil {
+func (p *pool) sendProbe(ctx context.Context, probe Probe, s Spec) (*Refusal, error) {
+	c := &untimedClient{dialer: p.dialer, to: s.leaderCluster(), timeout: max(probe.Timeout/3, s.Load.Timeout)}
+	if err := c.open(ctx); err != nil {
 		return nil, fmt.Errorf("create client: %w", err)
 	}
-	defer c.Close()
+	defer c.close()
+
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(p.Timeout); ; <-tick.C {
-		once, cancel := context.WithTimeout(ctx, max(p.Timeout/3, s.Load.Timeout))
-		rep := c.Do(once, p.Request)
-		cancel()
+	req := probe.Request
+	for end := time.Now().Add(probe.Timeout); ; <-tick.C {
+		op := &history.Op{Key: req.Key, Kind: req.Kind, Phase: history.Unchecked}
+		op.Data = history.Payload(req.Kind, req.Data, "")
+		if req.Value != "" {
+			op.Value = &req.Value
+		}
+		if req.Expect != "" {
+			op.Expect = &req.Expect
+		}
+
+		reply := p.sendUntimed(ctx, c, op, req)
+		op.Resent = p.describeResend(op, &reply)
+		if history.IsCanaryKey(op.Key) { // It must be removed before the check commands run.
+			p.canaries.noteWrite(op, canaryInDoubt)
+		}
+		p.recordUntimed(&c.untimedLog, op, history.ProbeIDBase)
 		switch {
-		case rep.Outcome == history.OK:
-			return nil, nil
+		case op.Served():
+			return nil, p.rec.Flush()
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case time.Now().After(end):
-			return &Refusal{Node: rep.Node, Error: fmt.Sprint(rep.Err), Injected: errors.Is(rep.Err, ErrInjected)}, nil
+			isInjected := errors.Is(reply.Err, ErrInjected)
+			refusal := &Refusal{Node: op.Node, Error: fmt.Sprint(reply.Err), Injected: isInjected}
+			return refusal, p.rec.Flush()
 		}
 	}
 }

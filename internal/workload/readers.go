@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sync"
-
-	"brownout/internal/history"
 )
 
 // Limits on the number of clients for audit reads, which read a key before a write can hide the loss of its value.
@@ -20,8 +18,7 @@ const (
 // A reader is a client that sends audit reads, with its own log in the history. One goroutine uses it at a time.
 type reader struct {
 	Client
-	log          *history.Log // nil until it records a read
-	clientNumber int
+	untimedLog
 }
 
 // A readerPool holds separate clients for audit reads, so that these reads do not occupy the load's clients. It creates

@@ -59,16 +59,11 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 	keys := sampleEvenly(p.writtenKeys(), maxKeysPerReplica)
 	keys = slices.Insert(keys, min(len(keys), minKeysPerReplica), sampleEvenly(canaries, maxCanaries)...)
 
-	// A load that reads from all nodes may not have reached each since the last fault.
-	readsEverywhere := p.spec.Load.IsSpread() && p.spec.Replicas == nil && !p.audit.AwaitConvergence &&
-		len(p.spec.Endpoints) == len(p.replicas.all) && slices.Contains(p.spec.Load.Kinds(), string(history.Get))
-	inHistory := p.spec.ReplicaReads.InHistory || readsEverywhere
-
 	began := time.Now()
 	progressAt, hasStalled := began, false
 	for len(keys) > 0 && !hasStalled && time.Since(began) < maxPatienceFactor*want.Patience && ctx.Err() == nil {
 		roundStart := time.Now()
-		p.readRound(ctx, &answers, keys, inHistory)
+		p.readRound(ctx, &answers, keys)
 		unsettled := slices.DeleteFunc(slices.Clone(keys), answers.isSettled)
 		if len(unsettled) < len(keys) {
 			progressAt = time.Now()
@@ -81,25 +76,27 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 	}
 
 	report := answers.describeDifferences(keys)
-	report.InHistory = p.spec.ReplicaReads.InHistory
+	report.InHistory = p.claimsFollowerReads()
 	report.DifferingCanaries = answers.describeDifferences(canaries).DifferingKeys
 	differsOnlyOnLoad := report.DifferingKeys > 0 && report.DifferingCanaries == 0 && len(canaries) > 0
 	report.MayBeCached = differsOnlyOnLoad && p.loadReadsStaleFollowers()
-	report.OldLeader = p.leaders.counts
 	report.Waited = int64(time.Since(began))
 	report.StillConverging = report.DifferingKeys > 0 && !hasStalled
 	for _, r := range p.replicas.all {
-		r.counts.ComparedKeys, r.counts.Error = answers.summarize(r.node, keys)
-		r.counts.HasNoPosition = slices.Contains(want.WithoutPosition, r.node)
-		r.counts.LacksWrites = slices.Contains(lagging, r.node)
-		report.Replicas = append(report.Replicas, r.counts)
+		reads := run.ReplicaReads{
+			Node:          r.node,
+			HasNoPosition: slices.Contains(want.WithoutPosition, r.node),
+			LacksWrites:   slices.Contains(lagging, r.node),
+		}
+		reads.ComparedKeys, reads.Error = answers.summarize(r.node, keys)
+		report.Replicas = append(report.Replicas, reads)
 	}
 	return report, p.rec.Flush()
 }
 
 func (p *pool) loadReadsStaleFollowers() bool {
 	load := p.spec.Load
-	readsFollowers := load.Endpoints != "leader" && slices.Contains(load.Kinds(), string(history.Get))
+	readsFollowers := load.Endpoints != "leader" && load.HasGets()
 	return readsFollowers && p.spec.ReplicaReads.HasLeader && p.replicas.mayCache
 }
 
@@ -111,20 +108,22 @@ func (p *pool) awaitLastCanary(ctx context.Context, want ReplicaComparison) (log
 		return nil, nil
 	}
 
-	replies := make([]history.Reply, len(p.replicas.all))
+	reads := make([]*history.Op, len(p.replicas.all))
 	var waits sync.WaitGroup
 	for i, r := range p.replicas.all {
 		if slices.Contains(want.WithoutPosition, r.node) && slices.Contains(want.MustServe, r.node) {
-			waits.Go(func() { replies[i] = r.awaitEither(ctx, canaries[len(canaries)-1], canaries[0], want.Patience) })
+			waits.Go(func() {
+				reads[i] = p.awaitEither(ctx, r.untimedClient, canaries[len(canaries)-1], canaries[0], want.Patience)
+			})
 		}
 	}
 	waits.Wait()
 
 	logs = map[string]string{}
 	for i, r := range p.replicas.all {
-		if replies[i].Found != nil {
+		if isAnswer(reads[i]) && reads[i].Result != nil {
 			logs[r.node] = ""
-		} else if isAbsent(replies[i]) {
+		} else if isAnswer(reads[i]) {
 			lagging = append(lagging, r.node)
 		}
 	}
@@ -136,20 +135,21 @@ func (p *pool) awaitLastCanary(ctx context.Context, want ReplicaComparison) (log
 
 // awaitEither polls a replica until it returns a key. After patience, it reads another key once instead, because the
 // replica may have cached that the first was absent.
-func (c *untimedClient) awaitEither(ctx context.Context, key, otherKey string, patience time.Duration) history.Reply {
-	defer c.hangUp()
+func (p *pool) awaitEither(
+	ctx context.Context, replica *untimedClient, key, otherKey string, patience time.Duration,
+) (read *history.Op) {
+	defer replica.hangUp()
 	polling, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 
-	var reply history.Reply
 	hasKey := retryUntilOK(polling, func() bool {
-		reply = c.get(ctx, key)
-		return reply.Found != nil
+		read = p.readReplica(ctx, replica, key)
+		return read.Result != nil
 	})
 	if hasKey {
-		return reply
+		return read
 	}
-	return c.get(ctx, otherKey)
+	return p.readReplica(ctx, replica, otherKey)
 }
 
 // sampleEvenly returns up to limit keys, in an order in which any prefix is spread over all of them.
@@ -162,7 +162,7 @@ func sampleEvenly(keys []string, limit int) (sample []string) {
 }
 
 // readRound reads keys from all members at once.
-func (p *pool) readRound(ctx context.Context, answers *replicaAnswers, keys []string, inHistory bool) {
+func (p *pool) readRound(ctx context.Context, answers *replicaAnswers, keys []string) {
 	var round sync.WaitGroup
 	defer round.Wait()
 
@@ -177,32 +177,29 @@ func (p *pool) readRound(ctx context.Context, answers *replicaAnswers, keys []st
 
 		_, isCompared := answers.Logs[r.node]
 		r.to.KnownToServe = isCompared && slices.Contains(answers.MustServe, r.node)
-		round.Go(func() { p.readFromReplica(ctx, r.untimedClient, reads, keys, isCompared, inHistory) })
+		round.Go(func() { p.readFromReplica(ctx, r.untimedClient, reads, keys, isCompared) })
 	}
 }
 
 // readFromReplica stores one replica's answers in reads. It reads the first keys and the canaries, which follow them,
 // and further keys only to compare them.
 func (p *pool) readFromReplica(
-	ctx context.Context, replica *untimedClient, reads readsByKey, keys []string, isCompared, inHistory bool,
+	ctx context.Context, replica *untimedClient, reads readsByKey, keys []string, isCompared bool,
 ) {
 	defer replica.hangUp()
 	began := time.Now()
+	wantsCanaries := isCompared || p.claimsFollowerReads()
 
 	for i, key := range keys {
-		isWantedCanary := isCanary(key) && (isCompared || inHistory) && time.Since(began) < canaryRoundTime
+		isWantedCanary := wantsCanaries && history.IsCanaryKey(key) && time.Since(began) < canaryRoundTime
 		isRequired := i < minKeysPerReplica || isWantedCanary
 		if !isRequired && (!isCompared || time.Since(began) > replicaRoundTime) {
 			return
 		}
 
-		isNews := !isAnswer(reads[key])
-		reads[key] = p.readUntimed(ctx, replica, key)
+		reads[key] = p.readReplica(ctx, replica, key)
 		if !isAnswer(reads[key]) && time.Since(began) > replicaRoundTime {
 			return
-		}
-		if isAnswer(reads[key]) && inHistory && isNews && isRequired {
-			p.recordUntimedRead(replica, reads[key], history.AuditIDBase)
 		}
 	}
 }

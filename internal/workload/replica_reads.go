@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/run"
 )
 
 // Now and then, when a node has acknowledged a write, every other replica is asked for that key.
@@ -22,20 +21,17 @@ const (
 // A ReplicaReadSpec configures the untimed reads of each replica.
 type ReplicaReadSpec struct {
 	Route Route `json:"route"`
-	// InHistory makes a follower's stale read a violation, and OldLeaderInHistory that of a leader that was replaced.
-	// Otherwise the read is only counted.
-	InHistory          bool `json:"in_history,omitempty"`
-	OldLeaderInHistory bool `json:"old_leader_in_history,omitempty"`
+	// IsLinearizable is set if the store guarantees linearizable reads on every replica.
+	IsLinearizable bool `json:"is_linearizable,omitempty"`
 
 	HasLeader       bool `json:"has_leader,omitempty"` // the nodes report a leader
 	LeaderMayChange bool `json:"leader_may_change,omitempty"`
 	HasFaults       bool `json:"has_faults,omitempty"`
 }
 
-// A replicaReader reads one replica, and counts its answers.
+// A replicaReader reads one replica.
 type replicaReader struct {
 	*untimedClient
-	counts   run.ReplicaReads
 	isBusy   atomic.Bool // set while it waits for an answer
 	isSpared atomic.Bool // see [AuditNotice.Unread]
 }
@@ -61,13 +57,10 @@ func (p *pool) openReplicaReaders(ctx context.Context) []string {
 	spec.Endpoints = spec.ReplicaReads.Route.Endpoints
 	clients := newReplicaClients(p.dialer, spec.cluster(""), spec.ReplicaReads.Route, spec.Load.Timeout)
 	for _, c := range clients {
-		p.replicas.all = append(p.replicas.all, &replicaReader{
-			untimedClient: c,
-			counts:        run.ReplicaReads{Node: c.node},
-		})
+		p.replicas.all = append(p.replicas.all, &replicaReader{untimedClient: c})
 	}
 
-	p.replicas.mayCache = !spec.ReplicaReads.InHistory
+	p.replicas.mayCache = !spec.ReplicaReads.IsLinearizable
 	p.replicas.interval = untimedInterval(len(clients)-1, spec.Rate, minReplicaReadInterval, maxReplicaReadInterval)
 	return findReadable(ctx, clients, p.testKey)
 }
@@ -102,6 +95,13 @@ func (r *replicaReaders) noteWrite(op *history.Op) {
 func (r *replicaReaders) mayAskFor(key string) bool {
 	isReserved := r.mayCache && keyNumber(key)%2 == 1
 	return key != "" && !isReserved
+}
+
+// noteRead remembers a read during the load, whose answer the node may cache.
+func (r *replicaReaders) noteRead(node string, read *history.Op) {
+	if r.mayCache && read.Outcome != history.Fail {
+		r.latestReads.Store(nodeKey{node, read.Key}, read)
+	}
 }
 
 // mayBeCached reports whether an untimed read during the load may have put the answer of read into the node's cache.
@@ -177,28 +177,22 @@ func (l *load) askFollowers(ctx context.Context, t turn) {
 
 // askFollower reads a key that another node has written. A refusal or a redirect is a correct answer.
 func (l *load) askFollower(ctx context.Context, r *replicaReader, key string) {
-	read, isStale := l.readAfterWrite(ctx, r.untimedClient, key)
+	l.replicas.noteRead(r.node, l.readReplica(ctx, r.untimedClient, key))
 	l.freeHTTPWorker(r.untimedClient)
-	if read.Outcome != history.OK {
-		return
-	}
-
-	r.counts.Answered++
-	if isStale {
-		r.counts.Stale++
-	}
-	if l.spec.ReplicaReads.InHistory {
-		l.recordUntimedRead(r.untimedClient, read, history.AuditIDBase)
-		l.checkOnline(read)
-	}
 }
 
-// readAfterWrite reads a key during the load, and reports whether the answer had been replaced before the read began.
-func (l *load) readAfterWrite(ctx context.Context, c *untimedClient, key string) (read *history.Op, isStale bool) {
-	endRead := l.audit.versions.beginRead(key)
-	read = l.readUntimed(ctx, c, key)
-	if l.replicas.mayCache && read.Outcome != history.Fail {
-		l.replicas.latestReads.Store(nodeKey{c.node, key}, read)
-	}
-	return read, endRead(read)
+// readReplica reads a key from one replica, whatever its role, and records the read.
+func (p *pool) readReplica(ctx context.Context, replica *untimedClient, key string) *history.Op {
+	read := p.readUntimed(ctx, replica, key)
+	p.recordRead(&replica.untimedLog, read, history.AuditIDBase, p.claimsFollowerReads())
+	return read
+}
+
+// claimsFollowerReads reports whether a stale answer from any replica is a violation: the store guarantees that there
+// is none, or the load itself reads from every replica.
+func (p *pool) claimsFollowerReads() bool {
+	load := p.spec.Load
+	readsEverywhere := load.IsSpread() && load.HasGets() && p.spec.Replicas == nil &&
+		len(p.spec.Endpoints) == len(p.replicas.all)
+	return p.spec.ReplicaReads.IsLinearizable || (readsEverywhere && p.audit.ClaimsLeaderReads)
 }

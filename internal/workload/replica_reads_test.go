@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -59,10 +60,11 @@ func (c twoReplicasClient) Do(_ context.Context, req history.Request) history.Re
 	return reply
 }
 
-// readTwoReplicas writes 50 keys for 4 s, and compares the replicas. It also counts the follower's reads in the history.
+// readTwoReplicas writes 50 keys for 4 s, and compares the replicas. It also returns the follower's reads in the
+// history.
 func readTwoReplicas(
 	t *testing.T, follower followerBehaviour, inHistory bool, logOfFollower string,
-) (report run.ReplicaReadsData, recorded int) {
+) (report run.ReplicaReadsData, reads []history.Op) {
 	t.Helper()
 	must := func(err error) {
 		if err != nil {
@@ -73,7 +75,7 @@ func readTwoReplicas(
 	spec := Spec{ClockZero: clock.MonotonicNow() + int64(time.Hour), Load: writeOnlyLoad, Rate: 100, End: 4 * time.Second}
 	spec.Load.Keys, spec.Load.Mix = 50, []plan.Share{{Kind: "put", P: 1}}
 	spec.Endpoints = []Endpoint{{Node: "n1"}, {Node: "n2"}}
-	spec.ReplicaReads = &ReplicaReadSpec{Route: Route{Endpoints: spec.Endpoints}, InHistory: inHistory}
+	spec.ReplicaReads = &ReplicaReadSpec{Route: Route{Endpoints: spec.Endpoints}, IsLinearizable: inHistory}
 
 	var spool bytes.Buffer
 	s := &twoReplicas{follower: follower}
@@ -92,11 +94,11 @@ func readTwoReplicas(
 
 	for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
 		must(err)
-		if op.Node == "n2" && op.Phase == history.Background {
-			recorded++
+		if op.Node == "n2" {
+			reads = append(reads, op)
 		}
 	}
-	return report, recorded
+	return report, reads
 }
 
 func TestEachReplicaIsReadDuringAndAfterTheLoad(t *testing.T) {
@@ -114,27 +116,34 @@ func TestEachReplicaIsReadDuringAndAfterTheLoad(t *testing.T) {
 		log       string
 		want      string
 	}{
-		{"correct", correct, false, "", "0/4 stale, 0/50 differ, 0 recorded"},
-		{"promised", correct, true, "", "0/4 stale, 0/50 differ, 24 recorded"},
-		{"lacks a key", lacksOne, false, "", "0/4 stale, 1/50 differ, 0 recorded"},
-		{"follows another log", lacksOne, false, "other", "0/4 stale, 0/0 differ, 0 recorded"},
-		{"position ahead of the data", late, false, "", "4/4 stale, 0/46 differ, 0 recorded"}, // 4 may be cached
-		{"still converging", crawls, false, "", "4/4 stale, some/46 differ, 0 recorded"},
-		{"serves no reads", refuses, true, "", "0/0 stale, 0/0 differ, 0 recorded"},
-		{"fails one key", failsOne, false, "", "0/4 stale, 0/49 differ, 0 recorded, unread"},
+		{"correct", correct, false, "", "4/4 found, 0/50 differ, unchecked"},
+		{"promised", correct, true, "", "4/4 found, 0/50 differ, checked"},
+		{"lacks a key", lacksOne, false, "", "4/4 found, 1/50 differ, unchecked"},
+		{"follows another log", lacksOne, false, "other", "4/4 found, 0/0 differ, unchecked"},
+		{"position ahead of the data", late, false, "", "0/4 found, 0/46 differ, unchecked"}, // 4 may be cached
+		{"still converging", crawls, false, "", "0/4 found, some/46 differ, unchecked"},
+		{"serves no reads", refuses, true, "", "0/4 found, 0/0 differ, unchecked"},
+		{"fails one key", failsOne, false, "", "4/4 found, 0/49 differ, unchecked, unread"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			report, recorded := readTwoReplicas(t, tt.follower, tt.inHistory, tt.log)
+			report, reads := readTwoReplicas(t, tt.follower, tt.inHistory, tt.log)
 			n2, differing := report.Replicas[1], fmt.Sprint(report.DifferingKeys)
 			if report.StillConverging {
 				differing = "some"
 			}
 
-			got := fmt.Sprintf("%d/%d stale, %s/%d differ, %d recorded", n2.Stale, n2.Answered, differing, n2.ComparedKeys, recorded)
+			isAfterLoad := func(op history.Op) bool { return op.Call > int64(3900*time.Millisecond) }
+			duringLoad := slices.DeleteFunc(reads, isAfterLoad)
+			found := slices.DeleteFunc(slices.Clone(duringLoad), func(op history.Op) bool { return op.Result == nil })
+			phases := map[string]string{history.Background: "checked", history.Unchecked: "unchecked"}
+			phase := phases[duringLoad[0].Phase]
+
+			got := fmt.Sprintf("%d/%d found, %s/%d differ, %s",
+				len(found), len(duringLoad), differing, n2.ComparedKeys, phase)
 			if n2.Error != "" {
 				got += ", unread"
 			}
-			if got != tt.want || report.Replicas[0].Answered != 0 {
+			if got != tt.want {
 				t.Errorf("%s: %s, want %s: %+v", tt.name, got, tt.want, report)
 			}
 		})

@@ -264,7 +264,7 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		if c.Probe == nil {
 			return errors.New("no probe")
 		}
-		a.Refusal, err = c.Probe.send(ctx, d, *c.Spec)
+		a.Refusal, err = s.pool.sendProbe(ctx, *c.Probe, *c.Spec)
 	case "read_back":
 		a.FinalReads = new(FinalReadResult)
 		*a.FinalReads, err = s.pool.readBackRequests(ctx, c.TimeLimit, c.Recovery, notify)
@@ -283,8 +283,6 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		a.ReplicaReads, err = s.pool.compareReplicas(ctx, c.Comparison)
 	case "remove_canaries":
 		a.CanariesLeft, err = s.pool.removeCanaries(ctx, c.Comparison.MustServe, c.Comparison.Patience)
-	case "explain_canaries":
-		a.KeyDrops, err = s.pool.explainMissingCanaries(ctx)
 	default:
 		err = errors.New("unknown verb")
 	}

@@ -37,10 +37,7 @@ type untimedState struct {
 	leaders      leaderReaders
 	canaries     canarySet
 	canaryWriter canaryWriter
-	room         roomTracker
 	testKey      string // a key that the load does not overwrite, for reads whose answer does not matter
-
-	awaitsMissingCanaries bool // set for their last reads, which follow the check commands
 
 	runningLoad     atomic.Pointer[load] // nil unless a load with untimed requests runs
 	hasWritten      atomic.Bool          // the store has acknowledged a write of the load
@@ -52,8 +49,6 @@ type untimedState struct {
 func (p *pool) initUntimedRequests() {
 	p.testKey = catalog.FirstKey
 	p.canaryWriter.schedule.due = make(chan struct{}, 1)
-	p.room.canaries = &p.canaries
-	p.room.held = newKeyBitmap(2 * p.spec.Load.Keys)
 	p.replicas.due = make(chan struct{}, 1)
 
 	p.leaders.current = map[int]*tenure{}
@@ -99,13 +94,7 @@ func (l *load) startUntimedRequests(ctx context.Context) (stop func()) {
 // noteOutcome sets off the untimed requests that follow an operation of the load. In a closed loop, it blocks while
 // one of them has the client's place.
 func (l *load) noteOutcome(op *history.Op) {
-	if l.pacer == nil {
-		return
-	}
-	if l.hasCanaries() && !op.Kind.IsRead() {
-		l.room.noteLoadWrite(op)
-	}
-	if op.Outcome != history.OK {
+	if l.pacer == nil || op.Outcome != history.OK {
 		return
 	}
 
@@ -174,8 +163,7 @@ func (l *load) countExtraRequests() *run.ExtraRequests {
 	counts := run.ExtraRequests{
 		Writes:       l.canaryWriter.writes,
 		Reads:        int(l.extraReads.Load()),
-		StoreWasFull: l.room.isFull.Load(),
-		CrowdedOut:   l.room.crowdedOut(),
+		FailedWrites: l.canaryWriter.failedWrites,
 	}
 	if counts.Writes+counts.Reads == 0 {
 		return nil

@@ -11,10 +11,6 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// ErrNoTestWrite marks the error of a replica that denies both a key and an earlier test write. It may refuse all reads
-// that way, or only lag.
-var ErrNoTestWrite = errors.New("the node also lacks an earlier test write, so its reply proves nothing")
-
 // An untimedClient sends requests beside the load. It connects on demand. One goroutine uses it at a time.
 type untimedClient struct {
 	node    string // set if the client only reads, from this replica
@@ -23,7 +19,12 @@ type untimedClient struct {
 	timeout time.Duration
 	client  Client // nil while it is closed
 
-	log          *history.Log // nil until the client records a read
+	untimedLog
+}
+
+// An untimedLog is the place of one client's untimed requests in the history.
+type untimedLog struct {
+	log          *history.Log // nil until the client records a request
 	clientNumber int
 }
 
@@ -110,7 +111,7 @@ func (c *untimedClient) servesReads(ctx context.Context, key string) bool {
 	var reply history.Reply
 	retryUntilOK(lagging, func() bool {
 		reply = c.get(ctx, key)
-		return !errors.Is(reply.Err, ErrNoTestWrite)
+		return !errors.Is(reply.Err, history.ErrUnconfirmedAbsence)
 	})
 	return reply.Outcome == history.OK
 }
@@ -148,30 +149,48 @@ func (p *pool) freeHTTPWorker(c *untimedClient) {
 }
 
 // sendUntimed sends a request, and stores its times and its reply in op.
-func (p *pool) sendUntimed(ctx context.Context, c *untimedClient, op *history.Op, req history.Request) {
+func (p *pool) sendUntimed(ctx context.Context, c *untimedClient, op *history.Op, req history.Request) history.Reply {
 	op.Call = int64(p.clock.Now())
 	op.Due = op.Call
 	reply := c.do(ctx, req)
 	op.Return = int64(p.clock.Now())
 	p.applyReply(op, req, &reply, new(string))
+	return reply
 }
 
+// readUntimed reads a key. The caller must record the read.
 func (p *pool) readUntimed(ctx context.Context, c *untimedClient, key string) *history.Op {
 	read := &history.Op{Key: key, Kind: history.Get, Phase: history.Background}
 	p.extraReads.Add(1)
 	p.sendUntimed(ctx, c, read, history.Request{Kind: history.Get, Key: key})
-	p.canaries.noteRead(read)
 	return read
 }
 
-// recordUntimedRead adds an answered read to the history. idBase tells the judge why it was sent.
-func (p *pool) recordUntimedRead(c *untimedClient, read *history.Op, idBase int64) {
-	if c.log == nil {
-		c.log = p.rec.Log()
-		c.clientNumber = p.newClientNumber()
+// recordRead adds an extra read to the history. The checks get it if it has an answer that the scenario makes a claim
+// about.
+func (p *pool) recordRead(to *untimedLog, read *history.Op, idBase int64, isClaimed bool) {
+	hasAnswer := read.Outcome == history.OK || read.MayBeAbsent() || read.MayBeCorrupt()
+	if !isClaimed || !hasAnswer {
+		read.Phase = history.Unchecked
 	}
 
-	read.ID = idBase + p.audit.readCount.Add(1)
-	read.Client = c.clientNumber
-	c.log.Add(read)
+	p.recordUntimed(to, read, idBase)
+	if isDuringLoad := p.runningLoad.Load() != nil || read.Phase == history.Audit; isDuringLoad {
+		p.checkOnline(read)
+	}
+}
+
+// recordUntimed adds a request to the history. idBase tells the judge why it was sent.
+func (p *pool) recordUntimed(to *untimedLog, op *history.Op, idBase int64) {
+	if to.log == nil {
+		to.log = p.rec.Log()
+		to.clientNumber = p.newClientNumber()
+	}
+
+	op.ID = idBase + p.audit.readCount.Add(1)
+	op.Client = to.clientNumber
+	to.log.Add(op)
+	if op.Outcome == history.Unknown {
+		to.clientNumber = p.newClientNumber()
+	}
 }

@@ -123,7 +123,7 @@ func (s *replicatedStore) write(req history.Request) {
 	if s.clock.Now() < s.n2Leads.from {
 		s.copies[nodeKey{"n1 before its pause", req.Key}] = &req.Value
 	}
-	keepsOld := s.n2KeepsOld && isCanary(req.Key) == s.n2Repairs && s.copies[nodeKey{"n2", req.Key}] != nil
+	keepsOld := s.n2KeepsOld && history.IsCanaryKey(req.Key) == s.n2Repairs && s.copies[nodeKey{"n2", req.Key}] != nil
 	if !s.n2Drops.contains(s.clock.Now()) && !keepsOld {
 		s.copies[nodeKey{"n2", req.Key}] = &req.Value
 	}
@@ -158,6 +158,15 @@ type untimedResult struct {
 	verdict     checker.Verdict
 }
 
+func (r untimedResult) count(matches func(*history.Op) bool) (n int) {
+	for i := range r.ops {
+		if matches(&r.ops[i]) {
+			n++
+		}
+	}
+	return n
+}
+
 // runUntimedTest runs the test that change has adjusted, in virtual time.
 func runUntimedTest(t *testing.T, change func(*untimedTest)) (result untimedResult) {
 	synctest.Test(t, func(t *testing.T) {
@@ -178,7 +187,9 @@ func runUntimedTest(t *testing.T, change func(*untimedTest)) (result untimedResu
 		result = test.run(t)
 	})
 
-	checked, err := checker.Check(t.Context(), result.ops, checker.Options{})
+	isUnchecked := func(op history.Op) bool { return op.Phase == history.Unchecked }
+	claimed := slices.DeleteFunc(slices.Clone(result.ops), isUnchecked)
+	checked, err := checker.Check(t.Context(), claimed, checker.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -300,10 +311,10 @@ func TestCanariesAreWrittenOnlyWhereTheyBelong(t *testing.T) {
 		{"fault on requests", func(test *untimedTest) { test.notice.RequestFault = true }, 8, ""},
 		{"refused keys", func(test *untimedTest) { test.store.refusesFrom = 20 }, 0, "refused"},
 		{"only the scenario's keys", func(test *untimedTest) { test.store.refusesFrom = 4 }, 0, "refused"},
-		{"ignored keys", func(test *untimedTest) { test.store.ignoresFrom = 4 }, 0, "the value is missing"},
+		{"ignored keys", func(test *untimedTest) { test.store.ignoresFrom = 4 }, 0, errNotApplied.Error()},
 	} {
 		got := runUntimedTest(t, func(test *untimedTest) {
-			test.spec.ReplicaReads.InHistory = true
+			test.spec.ReplicaReads.IsLinearizable = true
 			tt.change(test)
 		})
 		gotError := strings.TrimPrefix(got.canaryError, "get "+canaryKey(testCanary)+": ")
@@ -334,7 +345,10 @@ func TestFollowerIsNotReadWhileThatCouldVerifyAFault(t *testing.T) {
 	for node, want := range map[string]int{"n1": 8, "n2": 1} {
 		got := runUntimedTest(t, func(test *untimedTest) { test.notice.Unread = []string{node} })
 
-		if answered := got.Replicas[1].Answered; answered != want {
+		answered := got.count(func(op *history.Op) bool {
+			return op.IsReplicaRead() && op.Node == "n2" && op.Call < int64(7900*time.Millisecond)
+		})
+		if answered != want {
 			t.Errorf("%s is unread after 1 s: n2 answered %d reads, want %d", node, answered, want)
 		}
 	}
@@ -355,20 +369,20 @@ func TestNewLeaderIsAskedForTheCanaries(t *testing.T) {
 
 func TestOldLeaderIsAskedForItsSuccessorsWrite(t *testing.T) {
 	for _, tt := range []struct {
-		name        string
-		change      func(*untimedTest)
-		sent, stale int
-		verdict     checker.Verdict
+		name           string
+		change         func(*untimedTest)
+		sent, answered int
+		verdict        checker.Verdict
 	}{
 		{"stale", func(*untimedTest) {}, 4, 4, checker.Illegal},
 		{"without canaries", func(test *untimedTest) { test.spec.Load.NoCanaries = true }, 4, 4, checker.Illegal},
 		{"load on all nodes", func(test *untimedTest) { test.spec.Load.Endpoints = plan.RouteAny }, 4, 4, checker.Illegal},
 		{"healed after the load", func(test *untimedTest) { test.spec.End = 5500 * time.Millisecond }, 4, 4, checker.Illegal},
 		{"few clients", func(test *untimedTest) { test.spec.Load.Clients = 2 }, 1, 1, checker.Illegal},
-		{"only counted", func(test *untimedTest) { test.spec.ReplicaReads.OldLeaderInHistory = false }, 4, 4, checker.OK},
+		{"not claimed", func(test *untimedTest) { test.spec.Audit.ClaimsLeaderReads = false }, 4, 4, checker.OK},
 		{"refuses", func(test *untimedTest) { test.store.n1Confirms = true }, 4, 0, checker.OK},
 		{"hangs up", func(test *untimedTest) { test.store.n1HangsUp = true }, 0, 0, checker.OK},
-		{"up to date", func(test *untimedTest) { test.store.n1Pauses = false }, 4, 0, checker.OK},
+		{"up to date", func(test *untimedTest) { test.store.n1Pauses = false }, 4, 4, checker.OK},
 		{"has no fault", func(test *untimedTest) { test.notice.Impaired = nil }, 0, 0, checker.OK},
 		{"handed over on a slow link", func(test *untimedTest) { test.notice.Handover = true }, 0, 0, checker.OK},
 		{"replaced on request while cut off", func(test *untimedTest) {
@@ -382,16 +396,14 @@ func TestOldLeaderIsAskedForItsSuccessorsWrite(t *testing.T) {
 			test.store.n2Leads = period{time.Second, 6 * time.Second}
 			test.store.n1Pauses = true
 			test.notice.Impaired = []string{"n1"}
-			test.spec.ReplicaReads.OldLeaderInHistory = true
+			test.spec.Audit.ClaimsLeaderReads = true
 			tt.change(test)
 		})
 
-		if got.OldLeader != (run.OldLeaderReads{Sent: tt.sent, Stale: tt.stale}) || got.verdict != tt.verdict {
-			t.Errorf("%s: %+v, history %s", tt.name, got.OldLeader, got.verdict)
-		}
-		isMarked := slices.ContainsFunc(got.ops, func(op history.Op) bool { return op.IsOldLeaderRead() })
-		if got.verdict == checker.Illegal && !isMarked {
-			t.Errorf("%s: the history does not mark the read of the old leader", tt.name)
+		sent := got.count((*history.Op).IsOldLeaderRead)
+		answered := got.count(func(op *history.Op) bool { return op.IsOldLeaderRead() && op.Outcome == history.OK })
+		if sent != tt.sent || answered != tt.answered || got.verdict != tt.verdict {
+			t.Errorf("%s: %d of %d answered, history %s", tt.name, answered, sent, got.verdict)
 		}
 	}
 }

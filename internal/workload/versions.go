@@ -15,8 +15,6 @@ const (
 	// maxVersions limits the versions kept for each key. Dropping a version is safe: at worst, a read of the latest
 	// value is treated as stale.
 	maxVersions = 1024
-	// maxVersionsDuringRead limits the versions kept for a [pendingRead]. Beyond it, any answer counts as current.
-	maxVersionsDuringRead = 1 << 16
 )
 
 // A versionTracker tracks which writes may have produced the latest value of each key. It is used for stores whose
@@ -30,9 +28,6 @@ const (
 type versionTracker struct {
 	mu   sync.Mutex
 	keys map[string]*keyVersions
-
-	// onlyCounts is set if the load's own reads are all current, and the tracker only serves [versionTracker.beginRead].
-	onlyCounts bool
 }
 
 // keyVersions is the state of one key in a [versionTracker].
@@ -42,21 +37,11 @@ type keyVersions struct {
 	// stale is true if the latest read returned an outdated value.
 	stale    bool
 	lastRead time.Duration // time of the last read; used while the key is stale
-
-	reads []*pendingRead
 }
-
-// A pendingRead holds the versions that may have been the latest at some time during a read.
-type pendingRead struct{ acceptable []version }
 
 // add records a version that may become the latest.
 func (k *keyVersions) add(x version) {
 	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], x)
-	for _, read := range k.reads {
-		if len(read.acceptable) < maxVersionsDuringRead {
-			read.acceptable = append(read.acceptable, x)
-		}
-	}
 }
 
 // A version is one write of a key.
@@ -168,7 +153,7 @@ func (k *keyVersions) observe(value *string, seenAt int64) bool {
 // isCurrent reports whether a completed read returned a value that may be the key's latest. It also updates whether the
 // key counts as stale.
 func (v *versionTracker) isCurrent(read *history.Op) bool {
-	if v == nil || v.onlyCounts {
+	if v == nil {
 		return true
 	}
 	v.mu.Lock()
@@ -179,28 +164,6 @@ func (v *versionTracker) isCurrent(read *history.Op) bool {
 	k.stale = !current && k.lastAck < read.Call
 	k.lastRead = time.Duration(read.Return)
 	return current
-}
-
-// beginRead registers a read that is about to be sent, and that may take long. The caller must call end, which reports
-// whether the read returned a value that had been replaced before it began.
-func (v *versionTracker) beginRead(key string) (end func(read *history.Op) (isStale bool)) {
-	if v == nil {
-		return func(*history.Op) bool { return false }
-	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	k := v.versionsOf(key)
-	pending := &pendingRead{acceptable: slices.Clone(k.latest)}
-	k.reads = append(k.reads, pending)
-
-	return func(read *history.Op) bool {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		k.reads = slices.DeleteFunc(k.reads, func(other *pendingRead) bool { return other == pending })
-
-		isComplete := len(pending.acceptable) < maxVersionsDuringRead
-		return read.Outcome == history.OK && isComplete && indexOfValue(pending.acceptable, read.Result) < 0
-	}
 }
 
 func (v *versionTracker) isStale(key string) bool {

@@ -36,16 +36,16 @@ func (p *pool) newViolationWatcher() *violationWatcher {
 }
 
 // check passes an operation to the online checker, which has no rules but those of the judge. It leaves out the
-// canaries, because only a test after the load can tell their loss from their expiry.
+// canaries, because the judge may find that the scenario does not claim to keep them.
 func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.reported || !op.Kind.KeyValue() {
+	if w.reported || !op.Kind.KeyValue() || op.Phase == history.Unchecked {
 		return
 	}
 
 	w.checkedOps.Add(1)
-	if isCanary(op.Key) {
+	if history.IsCanaryKey(op.Key) {
 		return
 	}
 	if text, bad := w.online.Add(op); bad && w.onViolation != nil {

@@ -104,8 +104,9 @@ func (l Loss) MarkNoisy(host *run.Noise, expectation string) {
 	}
 }
 
-// ExplainFailure returns why the host may have kept a store from starting or recovering in time, or "".
-func ExplainFailure(f *run.FailureData) (run.Reason, string) {
+// ExplainFailure returns why the host may have kept a store from starting or recovering in time, or "". Nodes that
+// refused their requests promptly did not lack CPU time.
+func ExplainFailure(f *run.FailureData, wasRefusedPromptly bool) (run.Reason, string) {
 	type cause struct {
 		source Source
 		what   string
@@ -122,14 +123,21 @@ func ExplainFailure(f *run.FailureData) (run.Reason, string) {
 		cpu.source = OtherPrograms
 	}
 
-	for _, c := range []cause{
-		{Nodes, "something other than a fault stopped or cut off a node", f.NodeStalled},
+	stopped := cause{Nodes, "something other than a fault stopped or cut off a node", f.NodeStalled}
+	disk := cause{Disk, "the host's disk stalled", f.DiskStalled}
+	causes := []cause{
+		stopped,
 		{Quota, "an outer CPU quota or memory limit throttled brownout", f.Throttled},
 		cpu,
 		{Steal, "the hypervisor stole the CPUs", f.StolenCPU},
-		{Disk, "the host's disk stalled", f.DiskStalled},
+		disk,
 		{Supervisor, "brownout itself stalled", f.SupervisorStalled},
-	} {
+	}
+	if wasRefusedPromptly {
+		causes = []cause{stopped, disk}
+	}
+
+	for _, c := range causes {
 		if c.share > dominantShare {
 			return c.source.Reason(), fmt.Sprintf("%s for %.0f %% of that time (limit %.0f %%)",
 				c.what, 100*min(c.share, 1), 100*dominantShare)

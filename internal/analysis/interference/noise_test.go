@@ -90,9 +90,19 @@ func TestFailedRecoveryIsExplainedOnlyIfMostOfTheWaitWasLost(t *testing.T) {
 		{run.FailureData{ForeignCPU: 0.31, CPUWait: new(0.51)}, run.HostBusy},
 		{run.FailureData{NodeStalled: 0.51, StolenCPU: 1}, run.NodesWereStalled},
 	} {
-		reason, why := ExplainFailure(&tt.failure)
+		reason, why := ExplainFailure(&tt.failure, false)
 		if reason != tt.want || strings.HasSuffix(why, "for 51 % of that time (limit 50 %)") != (tt.want != "") {
 			t.Errorf("%+v: %q (%s), want %q", tt.failure, reason, why, tt.want)
 		}
 	}
+}
+
+func TestPromptRefusalsRuleOutALackOfCPUTime(t *testing.T) {
+	starved := run.FailureData{CPUWait: new(0.9), Throttled: 0.9, StolenCPU: 0.9, SupervisorStalled: 0.9}
+	reason, _ := ExplainFailure(&starved, true)
+	assertEqual(t, "starved", reason, "")
+
+	starved.DiskStalled = 0.9
+	reason, _ = ExplainFailure(&starved, true)
+	assertEqual(t, "with a stalled disk", reason, run.HostBusy)
 }

@@ -15,7 +15,7 @@ func ForEachBackgroundOp(ctx context.Context, fsys fs.FS, visit func(*history.Op
 	rec := &record.Record{Fsys: fsys, MeasuredOps: &history.Table{}, BackgroundOps: &history.Table{}}
 	err := readRecord(rec)
 	if err == nil {
-		_, err = runChecks(ctx, rec, Options{})
+		_, _, err = runChecks(ctx, rec, Options{})
 	}
 	for o := range rec.BackgroundOps.All() {
 		visit(o)

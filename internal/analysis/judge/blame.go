@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/findings"
@@ -45,11 +46,11 @@ func readStoreAndNodeFailures(rec *record.Record, fsys fs.FS) {
 	addNodeOfTracedCrash(rec, fsys)
 }
 
-// confirmStoreFailure discards the recorded store failure unless it is a failure to start or recover; see
-// [isRecoveryFailure]. Otherwise it adds the failure's nodes to rec.FailedNodes.
-func confirmStoreFailure(rec *record.Record, faults []run.Fault) {
+// confirmStoreFailure adds the nodes of the recorded store failure to rec.FailedNodes. A store that refuses writes at a
+// limit of the scenario has not failed, and [judgement.observeRefusals] shows its refusals.
+func confirmStoreFailure(rec *record.Record) {
 	f := rec.Testbed.StoreFailure
-	if f == nil || !isRecoveryFailure(rec, f.Stage, faults) {
+	if f == nil || (f.Stage == run.StageWrites && progress.ReachedLimit(rec, f.RequestError) != "") {
 		rec.Testbed.StoreFailure = nil
 		return
 	}
@@ -121,33 +122,41 @@ func (j *judgement) doubtStoreFailure() doubts {
 	}
 
 	var host findings.Finding
-	host.Reason, host.Why = interference.ExplainFailure(f)
+	host.Reason, host.Why = interference.ExplainFailure(f, wereRefusedPromptly(j.rec.History.SetAside.Probes))
 	cause := cmp.Or(j.findDamagedFiles(f), host, j.findUnhealedFault(), findNodesLeftDown(j.rec))
 	if f.StillCatchingUp {
 		cause = cmp.Or(cause, findings.Finding{Reason: run.TooLittleData, Why: "it was still catching up"})
 	}
-	return doubts{{Finding: cause, explains: noRecovery, span: record.AllTime}}
+	return doubts{{Finding: cause, explains: noRecovery, span: record.AllTime}, j.doubtRoomForKeys(f)}
 }
 
-// isRecoveryFailure reports whether a failure at the given stage counts as a failure to start or recover. A failure to
-// serve writes counts if the store acknowledged writes earlier, but none since the last fault. A failure to serve reads
-// counts if the store served reads earlier. In the other cases the store never worked, or it recovered and then failed
-// for another reason.
-func isRecoveryFailure(rec *record.Record, stage run.Stage, faults []run.Fault) bool {
-	switch stage {
-	case run.StageReads:
-		return rec.History.AnyReadOK
-	case run.StageWrites:
-		// For a load without keys, the run tests recovery only with a request that has succeeded before.
-		if !rec.Plan.Load.Source().Keyed {
-			return true
-		}
-		last := lastFault(faults, nil)
-		later := func(o *history.Op) bool { return record.IsAcknowledgedWrite(o) && o.Call > last.End }
-		return last != nil && rec.FindOp(record.AllTime, record.IsAcknowledgedWrite) != nil &&
-			rec.FindOp(run.Span{Start: last.End, End: record.AllTime.End}, later) == nil
+// doubtRoomForKeys returns a doubt if the store refuses only new keys, and the canaries may have taken their room.
+func (j *judgement) doubtRoomForKeys(f *run.FailureData) doubt {
+	if !f.OnlyNewKeys || record.ValueOrZero(j.rec.ExtraRequests()).Writes == 0 {
+		return doubt{}
 	}
-	return true
+
+	const why = "it refuses only new keys, and brownout's canaries may have filled it; set workload.canaries: false"
+	cause := findings.Finding{Reason: run.Undecided, Why: why}
+	return doubt{Finding: cause, explains: noRecovery | hang, span: record.AllTime}
+}
+
+// maxPromptReply is less than the election timeout of any usual store.
+const maxPromptReply = int64(100 * time.Millisecond)
+
+// wereRefusedPromptly reports whether the store turned away three in four of the probes that failed without a delay.
+func wereRefusedPromptly(probes []history.Op) bool {
+	var failed, prompt int
+	for _, probe := range probes {
+		if probe.Served() {
+			continue
+		}
+		failed++
+		if probe.FirstAnswer()-probe.Call <= maxPromptReply {
+			prompt++
+		}
+	}
+	return failed > 0 && 4*prompt >= 3*failed
 }
 
 // describeFailure returns the finding for a store that did not start or recover. The message names the failed nodes and

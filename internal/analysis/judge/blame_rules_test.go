@@ -90,48 +90,22 @@ func TestFailedNodesAreNotListedTwice(t *testing.T) {
 	exited := run.FailedNode{Node: "n1", State: "exited"}
 	failure := &run.FailureData{Stage: run.StageReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
 	rec := &record.Record{FailedNodes: []run.FailedNode{exited}, Testbed: record.TestbedEvents{StoreFailure: failure}}
-	confirmStoreFailure(rec, nil)
+	confirmStoreFailure(rec)
 	judgetest.AssertEqual(t, "confirmed failure", rec.Testbed.StoreFailure, failure)
 	judgetest.AssertEqual(t, "nodes of a confirmed failure", rec.FailedNodes, []run.FailedNode{exited, {Node: "n2"}})
 
 	failure.RequestError = string(history.ClientExited)
 	rec = &record.Record{Testbed: record.TestbedEvents{StoreFailure: failure}}
-	confirmStoreFailure(rec, nil)
+	confirmStoreFailure(rec)
 	judgetest.AssertEqual(t, "nodes after the client's own failure", rec.FailedNodes, nil)
 
-	failure.Stage = run.StageReads // no read ever succeeded
+	failure.Stage = run.StageWrites
+	failure.RequestError = "etcdserver: mvcc: database space exceeded"
 	rec = &record.Record{Testbed: record.TestbedEvents{StoreFailure: failure}}
-	confirmStoreFailure(rec, nil)
+	rec.Plan.Target = plan.Target{Nodes: 1, Config: map[string]string{"quota": "1MiB"}}
+	confirmStoreFailure(rec)
 	judgetest.AssertEqual(t, "discarded failure", rec.Testbed.StoreFailure, nil)
 	judgetest.AssertEqual(t, "nodes of a discarded failure", rec.FailedNodes, nil)
-}
-
-// A store with keys must have acknowledged a write earlier, and none since the last fault.
-func TestRecoveryFailsIfWritesSucceededBeforeTheLastFaultButNotAfter(t *testing.T) {
-	faults := []run.Fault{{Start: 2, End: 5}}
-	before := judgetest.AckedPut(0, 0, 1)
-	for _, tt := range []struct {
-		name, workload string
-		faults         []run.Fault
-		ops            []history.Op
-		want           bool
-	}{
-		{"a write only before", "", faults, []history.Op{before}, true},
-		{"a write after", "", faults, []history.Op{before, judgetest.AckedPut(6, 6, 7)}, false},
-		{"a write sent as the fault ends", "", faults, []history.Op{before, judgetest.AckedPut(5, 5, 7)}, true},
-		{
-			"a read after", "", faults,
-			[]history.Op{before, judgetest.OpSentWhenDue(history.Get, history.OK, 6, 7)},
-			true,
-		},
-		{"no write ever", "", faults, nil, false},
-		{"no fault", "", nil, []history.Op{before}, false},
-		{"an HTTP load", plan.HTTPKind, nil, nil, true},
-	} {
-		rec := judgetest.NewBareRecord(t, tt.ops...)
-		rec.Plan.Load.Kind = tt.workload
-		judgetest.AssertEqual(t, tt.name, isRecoveryFailure(rec, run.StageWrites, tt.faults), tt.want)
-	}
 }
 
 func TestStoreFailureIsInconclusiveAfterAnInterruptOrClientCrash(t *testing.T) {

@@ -123,8 +123,8 @@ func TestStoreThatDoesNotRecoverFailsTheRun(t *testing.T) {
 			func(d *data) { d.Stage = run.StageWrites }, 1, run.NotRecovered, "",
 		},
 		{
-			"the store recovered and then ran out of space", func(st *fakeRun) { refuseWrites(st, 10*s, 12*s) },
-			func(d *data) { d.Stage = run.StageWrites }, 0, run.AllChecksPassed, "",
+			"the store recovered and then stopped", func(st *fakeRun) { refuseWrites(st, 10*s, 12*s) },
+			func(d *data) { d.Stage = run.StageWrites }, 1, run.NotRecovered, "",
 		},
 		{"never ready", nil, func(d *data) { d.Stage = run.StageStart }, 1, run.NeverReady, "did not start: n1"},
 		{
@@ -226,10 +226,6 @@ func TestPassingRunWarnsAboutRefusedWrites(t *testing.T) {
 		{"an outage shortly before the end", 8 * s, 11 * s, ""},
 		{"only the last few writes are refused", 11900 * ms, 12 * s, ""},
 		{
-			"writes are refused from 9s to the end", 9 * s, 12 * s,
-			"100 of the 100 writes (100 %) from 9.02s to the end of the load were not acknowledged: space exceeded",
-		},
-		{
 			"writes are refused for most of the run", 1500 * ms, 9 * s,
 			"250 of the 400 writes (62 %) of the run were not acknowledged: space exceeded",
 		},
@@ -310,19 +306,19 @@ func TestViolationReportsWhetherItBreaksADocumentedGuarantee(t *testing.T) {
 	}
 }
 
-func TestStoreThatRunsOutOfSpaceIsNotReportedAsHung(t *testing.T) {
+func TestStoreAtALimitOfTheScenarioIsNotReportedAsHung(t *testing.T) {
 	for _, tt := range []struct {
-		name, errorText string
-		from            int64
-		want            run.Reason
+		name, errorText, conf string
+		want                  run.Reason
 	}{
-		{"the load filled the store", "OOM command not allowed", 4 * s, run.AllChecksPassed},
-		{"the store stays full after the fault", "OOM command not allowed", 2500 * ms, run.Hang},
-		{"the store refuses writes for another reason", "no leader", 4 * s, run.Hang},
+		{"the load filled the store", "OOM command not allowed", "maxmemory 1mb", run.AllChecksPassed},
+		{"the store has no limit", "OOM command not allowed", "", run.Hang},
+		{"the store refuses writes for another reason", "no leader", "maxmemory 1mb", run.Hang},
 	} {
 		st := newHealthyRun()
 		st.event(run.FaultFired).T, st.event(run.FaultHealed).T = 2*s, 3*s
-		refuseWrites(st, tt.from, 12*s)
+		st.plan.Target.Config = map[string]string{"conf": tt.conf}
+		refuseWrites(st, 4*s, 12*s)
 		for i := range st.ops {
 			if st.ops[i].Error != "" {
 				st.ops[i].Error = tt.errorText

@@ -60,7 +60,7 @@ func TestListedCheckOfTheWorkloadNeedsEvidence(t *testing.T) {
 }
 
 func TestStaleFollowerReadsAreReportedWithTheirRemedy(t *testing.T) {
-	const counted = "; 1 of 5 follower reads were stale; to fail on them, "
+	const counted = "; 1 of 5 follower reads were stale or wrong; to fail on them, "
 	const declare = "set target.guarantees.consistency: linearizable"
 	reads := &run.ReplicaReadsData{Replicas: []run.ReplicaReads{{Answered: 2, Stale: 1}, {Answered: 3}}}
 	for _, tt := range []struct {
@@ -68,11 +68,13 @@ func TestStaleFollowerReadsAreReportedWithTheirRemedy(t *testing.T) {
 		load    plan.Load
 		want    string
 	}{
-		{nil, plan.Load{Endpoints: "leader"}, ", through the leader" + counted + "set workload.endpoints: any"},
+		{nil, plan.Load{Endpoints: "leader"}, ", through the leader" + counted +
+			"set workload.endpoints: any, and expect linearizable"},
 		{&plan.Program{}, plan.Load{Endpoints: "any"}, counted + declare},
 		{&plan.Program{}, plan.Load{Endpoints: "n1", LimitsGuarantee: true}, ", through n1" + counted + "remove workload.endpoints"},
 	} {
 		rec := record.Record{Plan: plan.Plan{Target: plan.Target{Program: tt.program}, Load: tt.load}}
-		judgetest.AssertEqual(t, "line", countFollowerReads(&rec, reads).Suffix(), tt.want)
+		rec.Testbed.ReplicaReads = reads
+		judgetest.AssertEqual(t, "line", countFollowerReads(&rec, nil).Suffix(), tt.want)
 	}
 }

@@ -3,13 +3,13 @@ package judge
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"brownout/checker"
 	"brownout/internal/analysis/judge/internal/checkers"
-	"brownout/internal/analysis/judge/internal/extras"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/readback"
@@ -17,32 +17,55 @@ import (
 	"brownout/internal/run"
 )
 
-// runChecks runs the checks of the plan's workload.
-func runChecks(ctx context.Context, rec *record.Record, opt Options) (checks []run.Check, _ error) {
+// runChecks runs the checks of the plan's workload, and examines the replies that those leave out.
+func runChecks(
+	ctx context.Context, rec *record.Record, opt Options,
+) (checks []run.Check, setAside setAsideReplies, err error) {
 	if rec.History.UnknownKindErr != nil {
-		return nil, rec.History.UnknownKindErr
+		return nil, setAside, rec.History.UnknownKindErr
 	}
 	findings, err := rec.Checker.Findings(ctx, opt.CheckerOptions())
+	if invalid, ok := errors.AsType[*checker.InvalidError](err); ok {
+		invalid.Index = rec.History.LineOfChecked(invalid.Index) - 1
+	}
+
+	if err == nil && slices.ContainsFunc(findings, isViolated) {
+		setAside.droppedCanaries, err = findDroppedCanaries(rec)
+	}
+	withoutDropped := func(o *history.Op) *history.Op {
+		if setAside.droppedCanaries.Missing[o.Key] {
+			return nil
+		}
+		return o
+	}
+	if err == nil && setAside.isCache() {
+		rec.Checker.Close()
+		rec.Checker, findings, err = checkAgain(ctx, rec, opt, withoutDropped)
+	}
+
+	if err == nil {
+		err = cmp.Or(doubtUnfamiliarWrites(ctx, rec, opt, findings, withoutDropped), findWrongReplies(rec, &setAside))
+	}
 	if err != nil {
-		return nil, err
+		return nil, setAside, err
 	}
-	if err := doubtUnfamiliarWrites(ctx, rec, opt, findings); err != nil {
-		return nil, err
-	}
+
 	if d, ok := rec.Checker.(checker.Deriver); ok {
 		for o := range d.Derived {
 			rec.BackgroundOps.Add(o)
 		}
 	}
 	for _, f := range findings {
-		f = withUntimedRequestNote(rec, extras.DoubtEvictedKeys(rec, f))
+		f = withUntimedRequestNote(rec, f)
 		if f.Name == checker.Durable {
 			rec.DurabilityFinding = f
 		}
 		checks = append(checks, checkers.CheckFromFinding(f))
 	}
-	return checks, nil
+	return checks, setAside, nil
 }
+
+func isViolated(f checker.Finding) bool { return f.Verdict == checker.Illegal }
 
 // addChecks stores the checks in res. The key-value checks go to res.Consistency and res.Durability, and all others to
 // res.Checks.
@@ -70,9 +93,8 @@ func addChecks(ctx context.Context, rec *record.Record, res *run.Result, checks 
 		}
 		return
 	}
-	c, durability := extras.KeyValueResults(rec, kv)
+	c, durability := kv.Consistency(), kv.Durability()
 	res.Consistency = checkers.ConvertConsistency(c)
-	res.Consistency.MayBeEvicted = c.Verdict != kv.Consistency().Verdict
 	addDurability(rec, res, durability, checks)
 	if c.Verdict == checker.Illegal {
 		res.Consistency.Levels = checkers.ConvertConsistencyLevels(kv.Levels(ctx, newReadModeLabeler(rec)))
@@ -169,28 +191,24 @@ func convertDurability(d checker.DurabilityResult) run.Durability {
 
 // doubtUnfamiliarWrites makes durability unknown if the key-value history is correct only because writes with a reply of
 // another form count as unacknowledged.
-func doubtUnfamiliarWrites(ctx context.Context, rec *record.Record, opt Options, findings []checker.Finding) error {
-	isViolated := func(f checker.Finding) bool { return f.Verdict == checker.Illegal }
+func doubtUnfamiliarWrites(
+	ctx context.Context, rec *record.Record, opt Options, findings []checker.Finding, view opView,
+) error {
 	reply := rec.History.UnfamiliarReplies.DoubtfulWrite
 	if reply == "" || slices.ContainsFunc(findings, isViolated) || rec.WorkloadName() != "kv" {
 		return nil
 	}
 
-	strict := checkers.NewKeyValueChecker(checkers.Input{Plan: &rec.Plan, Manifest: &rec.Manifest, Events: rec.Events})
-	defer strict.Close()
-	_, err := history.Scan(rec.Fsys, func(recorded *history.Op) {
+	strict, ifAcknowledged, err := checkAgain(ctx, rec, opt, func(recorded *history.Op) *history.Op {
 		op := *recorded
 		if op.MayBeAcknowledged() {
 			op.Outcome, op.Error = history.OK, ""
 			op.Swapped, op.Result = op.Kind == history.CAS, op.Expect
 		}
-		strict.Add(&op)
-	}, run.HistoryFile, run.SpoolFile)
-	if err != nil {
-		return err
-	}
+		return view(&op)
+	})
+	strict.Close()
 
-	ifAcknowledged, err := strict.Findings(ctx, opt.CheckerOptions())
 	if slices.ContainsFunc(ifAcknowledged, isViolated) {
 		durable := &findings[slices.IndexFunc(findings, func(f checker.Finding) bool { return f.Name == checker.Durable })]
 		durable.Verdict = checker.Unknown

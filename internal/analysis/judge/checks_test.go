@@ -27,7 +27,7 @@ func checkKeyValueHistory(t *testing.T, file string, events ...run.Event) (res r
 		t.Fatal(err)
 	}
 	defer rec.Checker.Close()
-	checks, err := runChecks(t.Context(), rec, Options{})
+	checks, _, err := runChecks(t.Context(), rec, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestDecreasingRevisionInAKeyValueHistoryIsAViolation(t *testing.T) {
 
 func TestOperationOfAnotherWorkloadIsAnError(t *testing.T) {
 	rec := judgetest.NewBareRecord(t, judgetest.OpSentWhenDue(history.Acquire, history.OK, 1, 2))
-	_, err := runChecks(t.Context(), rec, Options{})
+	_, _, err := runChecks(t.Context(), rec, Options{})
 	judgetest.AssertEqual(t, "error", fmt.Sprint(err), `line 1: workload kv has no operation "acquire"`)
 }
 

@@ -55,10 +55,10 @@ func clientProgramWarning(rec *record.Record) string {
 		"it may report ok only for a request that the store acknowledged", strings.Join(program.Client, " "))
 }
 
-// stallWarnings describes the first stall of a connected majority, unless an expectation is about it.
+// stallWarnings describes the first stall of a connected majority, unless an expectation or a hang is about it.
 func (j *judgement) stallWarnings() []string {
 	i := slices.IndexFunc(j.res.Partitions, func(p run.Partition) bool { return p.Outcome == run.MajorityStalled })
-	if i < 0 || slices.ContainsFunc(j.rec.Expectations,
+	if i < 0 || j.res.Progress.FollowerAway != "" || slices.ContainsFunc(j.rec.Expectations,
 		func(e record.Expectation) bool { return e.IsAboutMajority() }) {
 		return nil
 	}

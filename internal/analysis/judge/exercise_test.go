@@ -28,7 +28,7 @@ func TestCleanHistoryIsNoPassIfTheHostKeptTheStoreFromServing(t *testing.T) {
 	inFault := func(site string) judgementEdit {
 		return func(j *judgement) {
 			withThreeNodes("process.pause", site)(j)
-			withTimeouts(4*s, 90)(j)
+			withTimeouts(4*s, 100)(j)
 			j.res.Phases = j.res.Phases[:1]
 		}
 	}
@@ -47,11 +47,14 @@ func TestCleanHistoryIsNoPassIfTheHostKeptTheStoreFromServing(t *testing.T) {
 		edits edits
 		want  run.Reason
 	}{
-		"a starved baseline":           {edits{withQuota(0.16), withTimeouts(s, 16)}, run.HostBusy},
-		"too little lost time":         {edits{withQuota(0.14), withTimeouts(s, 90)}, run.AllChecksPassed},
-		"too few timeouts":             {edits{withQuota(0.9), withTimeouts(s, 15)}, run.AllChecksPassed},
-		"a starved recovery":           {edits{withQuota(0.5), withTimeouts(5*s, 16)}, run.HostBusy},
-		"a starved failover":           {edits{withQuota(0.5), inFault("n1")}, run.HostBusy},
+		"a starved baseline":   {edits{withQuota(0.16), withTimeouts(s, 16)}, run.HostBusy},
+		"too little lost time": {edits{withQuota(0.14), withTimeouts(s, 90)}, run.AllChecksPassed},
+		"too few timeouts":     {edits{withQuota(0.9), withTimeouts(s, 15)}, run.AllChecksPassed},
+		"a starved recovery":   {edits{withQuota(0.5), withTimeouts(5*s, 16)}, run.HostBusy},
+		"a starved failover":   {edits{withQuota(0.5), inFault("n1")}, run.HostBusy},
+		"a failover that ended": {
+			edits{withQuota(0.9), inFault("n1"), withTimeouts(4*s, 50)}, run.AllChecksPassed,
+		},
 		"a failover on a busier host":  {edits{withQuota(0.49), inFault("n1")}, run.AllChecksPassed},
 		"the scenario took a majority": {edits{withQuota(0.9), inFault("n1 n2")}, run.AllChecksPassed},
 		"a starved restart":            {edits{withQuota(0.9), restartedAt(4 * s)}, run.HostBusy},

@@ -125,7 +125,7 @@ func (j *judgement) findHang() failure {
 		return failure{}
 	}
 
-	limit := max(progress.HangThreshold, record.ValueOrZero(j.rec.Plan.Search).Recover)
+	limit := max(progress.HangThreshold, record.ValueOrZero(j.rec.Plan.Search).MinHang(p.FollowerAway != ""))
 	return failure{findings.Finding{Reason: run.Hang, Why: p.Why}, hang, j.withErrors(p.Start, p.Start+int64(limit)), nil}
 }
 

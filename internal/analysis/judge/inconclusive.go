@@ -3,7 +3,6 @@ package judge
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/judge/internal/findings"
@@ -65,9 +64,7 @@ func (j *judgement) noReadsReason() string {
 	anyRead := j.rec.FindOp(record.AllTime, func(o *history.Op) bool {
 		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == history.Range)
 	}) != nil
-	expected := slices.ContainsFunc(j.rec.Expectations,
-		func(p record.Expectation) bool { return p.Err == nil && p.Kind == expect.Linearizable })
-	if anyRead || !expected || j.rec.Plan.Load.Kind != "" {
+	if anyRead || !expects(j.rec, expect.Linearizable) || j.rec.Plan.Load.Kind != "" {
 		return ""
 	}
 	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, "+

@@ -6,13 +6,14 @@
 //
 // The packages below internal/ read the run (record), and check its history (checkers). They measure the load
 // (loadmetrics) and the nodes (nodemetrics), find hangs (progress), and judge an application's calls (callers).
-// They also check that the experiment took place (experiment), and allow for brownout's own requests (extras).
+// They also check that the experiment took place (experiment), and examine the reads that no checker got (replies).
 // buildResult calls them in order. This package adds the results of the timeline's entries (phases.go, actions.go,
 // fixes.go, load_entries.go), evaluates the expectations (expect.go), and decides the verdict. Package story then
 // collects what led up to a violation or a failure.
 //
 // # Blame
 //
+// observations.go states the three outcomes of whatever a run saw against the store.
 // A failure (failures.go) and a doubt (doubts.go) each have a time and a place. A doubt withholds the failures that it
 // can explain, but never a violation or a data race. An expectation is also inconclusive if a measured disturbance could
 // have changed its verdict (excuses.go). checklist.go forbids a pass if a planned check was not made.
@@ -85,11 +86,11 @@ func judgeRecord(ctx context.Context, rec *record.Record, opt Options) (run.Resu
 		go diagnosis()
 		defer diagnosis() // Wait for the diagnosis, because it reads rec.MeasuredOps, which the caller closes.
 	}
-	checks, err := runChecks(ctx, rec, opt)
+	checks, setAside, err := runChecks(ctx, rec, opt)
 	if err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, checkers.WithLineNumber(err))
 	}
-	res := buildResult(ctx, rec, checks, diagnosis)
+	res := buildResult(ctx, rec, checks, setAside, diagnosis)
 	skip := opt.SkipDiagnosis != nil && opt.SkipDiagnosis(res)
 	if !skip && res.Diagnosis.Answer == "" {
 		res.Diagnosis = diagnosis()
@@ -118,7 +119,8 @@ func readRecord(rec *record.Record) error {
 }
 
 func buildResult(
-	ctx context.Context, rec *record.Record, checks []run.Check, diagnosis func() run.Diagnosis,
+	ctx context.Context, rec *record.Record, checks []run.Check, setAside setAsideReplies,
+	diagnosis func() run.Diagnosis,
 ) run.Result {
 	loadmetrics.EstimateDroppedOps(rec)
 	res := run.Result{
@@ -140,7 +142,7 @@ func buildResult(
 	experiment.BlameHostForCPUFaults(rec, res.Faults)
 	rec.LoadEntries = verifyLoadEntries(rec, res.Phases)
 	res.LoadEntries = rec.LoadEntries
-	confirmStoreFailure(rec, res.Faults)
+	confirmStoreFailure(rec)
 	markNotRecovered(rec, res.Faults)
 	res.FailedNodes = rec.FailedNodes
 	res.Actions = actionResults(rec, res.Phases)
@@ -159,13 +161,13 @@ func buildResult(
 	classifyRecovery(rec, &res)
 	applySearchLimits(rec, &res.Progress)
 	res.Replicas = progress.CompareReplicas(rec)
-	addReplicaReads(rec, &res)
+	addReplicaReads(rec, &res, setAside)
 	res.Replication = nodemetrics.AssessReplication(rec, res.Faults)
 	for _, e := range rec.Events {
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
 	}
 	res.Stopped = earlyStop(rec)
-	res.Restarts, _ = countRestarts(rec)
+	res.Restarts = countRestarts(rec)
 	res.LeaderChanges = len(loadmetrics.LeaderChanges(rec))
 	res.ClientErrors = rec.History.Errors.MostCommon()
 	if slices.ContainsFunc(rec.Expectations, func(e record.Expectation) bool { return e.Kind == expect.Diagnosis }) {
@@ -173,7 +175,8 @@ func buildResult(
 		withholdUnfoundedNoSlowdown(rec, &res)
 	}
 	markUnchecked(rec, &res)
-	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: commandChecks(rec)}
+	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: commandChecks(rec), setAside: setAside}
+	j.weighObservations()
 	j.assessTool()
 	res.Checklist = j.reviewChecklist()
 	j.decideVerdict()

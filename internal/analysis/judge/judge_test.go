@@ -393,13 +393,10 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 		},
 		{"a written key without a final read", func(st *fakeRun) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
 		{"a workload that reads nothing", func(st *fakeRun) {
-			for i := range st.ops {
-				if o := &st.ops[i]; o.Phase == "" && (o.Kind == history.Get || o.Kind == history.CAS) {
-					o.Outcome, o.Result, o.Swapped, o.Error = history.Fail, nil, false, "refused"
-				}
-			}
+			isReadOfLoad := func(o history.Op) bool { return o.Phase == "" && o.Kind == history.Get }
+			st.ops = slices.DeleteFunc(st.ops, isReadOfLoad)
 			st.plan.Expect = st.plan.Expect[:2]
-		}, run.Inconclusive, "nothing observed: none of the workload's 600 operations was a completed read"},
+		}, run.Inconclusive, "nothing observed: none of the workload's 400 operations was a completed read"},
 		{"a store that refuses everything", func(st *fakeRun) {
 			for i := range st.ops {
 				o := &st.ops[i]

@@ -249,8 +249,8 @@ func TestAnElectionWithinTheStoresOwnTimeoutIsNoHang(t *testing.T) {
 		rec.Manifest.Target.FailoverTime = tt.failoverTime
 		rec.Testbed.Leaders = []run.LeaderEvent{{Node: "n1"}, {At: tt.elected, Node: "n2"}}
 
-		gap := progress.WriteGapTracker{Longest: run.Progress{Start: s, End: tt.end, Tried: 100}, AnyAck: true}
+		gap := progress.GapTracker{Longest: run.Progress{Start: s, End: tt.end, Tried: 100}, AnyAck: true}
 		judgetest.AssertEqual(t, tt.name,
-			progress.ShardProgress(rec, gap, []progress.WriteGapTracker{gap}, "no write").Verdict, tt.want)
+			progress.ShardProgress(rec, gap, []progress.GapTracker{gap}, "no write was acknowledged").Verdict, tt.want)
 	}
 }

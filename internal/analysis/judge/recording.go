@@ -12,6 +12,7 @@ import (
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/checkers"
 	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
@@ -109,7 +110,7 @@ func readForQueries(ctx context.Context, rec *record.Record, queries []metric.Qu
 	if err = rec.ReadHistory(); err != nil {
 		return err
 	}
-	_, err = runChecks(ctx, rec, Options{})
+	_, _, err = runChecks(ctx, rec, Options{})
 	return err
 }
 
@@ -139,3 +140,18 @@ func (r *Recording) Latency(o *history.Op, service bool) (start int64, _ opstats
 
 // WithMetrics returns a phase with the metrics of its period, as a result holds them.
 func (r *Recording) WithMetrics(p run.Phase) run.Phase { return loadmetrics.WithMetrics(r.rec, p) }
+
+// OtherCauseOfGap describes what, apart from the planned faults, may have kept requests from succeeding for longer than
+// limit, in nanoseconds. It returns "" if the run shows nothing of the kind. With ignoresHostLoad, only the stalls of
+// the nodes and of the testbed count.
+func (r *Recording) OtherCauseOfGap(gap run.Span, limit int64, ignoresHostLoad bool) string {
+	nodeStalls := r.rec.Interference().Only(interference.Nodes).Losses
+	stalled := r.rec.NewModel(slices.Concat(nodeStalls, progress.LossesThatBlockWrites(r.rec, gap)))
+	switch {
+	case stalled.LostTime(gap) > gap.Length()-limit:
+		return stalled.Describe(gap)
+	case ignoresHostLoad:
+		return ""
+	}
+	return progress.ExplainGap(r.rec, gap, limit).Why
+}

@@ -87,7 +87,7 @@ func classifyRecovery(rec *record.Record, res *run.Result) {
 		r.Start, r.End = after.Start, p.End
 		if meter.Classify(r).Class == run.Draining {
 			p.Verdict = findings.Stalled
-			p.Why = "no write was acknowledged " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) +
+			p.Why = p.Lack() + " " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) +
 				", while a backlog drained"
 		}
 	}
@@ -186,7 +186,7 @@ func reclassifyHang(rec *record.Record, res *run.Result) {
 	if p.Verdict == findings.Hang && r.Abandoned > 0 && p.End >= r.End &&
 		2*progress.CountTimedOutRequests(rec, run.Span{Start: p.Start, End: p.End}) > p.Tried {
 		p.Verdict = findings.Unknown
-		p.Why = "no write was acknowledged " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) + ": " + r.Why
+		p.Why = p.Lack() + " " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) + ": " + r.Why
 		if fixed {
 			p.Verdict = findings.Stalled
 		} else {
@@ -200,7 +200,7 @@ func reclassifyHang(rec *record.Record, res *run.Result) {
 	expected := slices.ContainsFunc(rec.Expectations, func(e record.Expectation) bool {
 		return e.Kind == expect.Recovery && e.Class == run.Metastable
 	})
-	why := "no write was acknowledged " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) +
+	why := p.Lack() + " " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) +
 		": the recovery is " +
 		string(r.Class)
 	switch {

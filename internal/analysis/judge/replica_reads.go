@@ -5,32 +5,34 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/checker"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/nodemetrics"
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
 
 // addReplicaReads adds to res what the untimed reads of each replica have shown.
-func addReplicaReads(rec *record.Record, res *run.Result) {
+func addReplicaReads(rec *record.Record, res *run.Result, setAside setAsideReplies) {
 	reads := rec.Testbed.ReplicaReads
+	if res.Consistency.Verdict != string(checker.Illegal) {
+		res.Consistency.FollowerReads = countFollowerReads(rec, setAside.wrong)
+	}
 	if reads == nil {
 		return
 	}
 
 	hasStateHashes := rec.Testbed.Checklist.NodesOf(run.CheckStateHash) != nil // These cover more than the reads do.
 	if !hasStateHashes && res.Replicas.Verdict == findings.Unknown && rec.Testbed.StoreFailure == nil {
-		res.Replicas = compareReadData(rec, reads)
-	}
-	if !reads.InHistory && res.Consistency.Verdict == findings.OK {
-		res.Consistency.FollowerReads = countFollowerReads(rec, reads)
+		res.Replicas = compareReadData(rec, reads, setAside.isCache())
 	}
 }
 
 // compareReadData returns whether the replicas that had caught up returned the same data.
-func compareReadData(rec *record.Record, reads *run.ReplicaReadsData) run.Replicas {
+func compareReadData(rec *record.Record, reads *run.ReplicaReadsData, isCache bool) run.Replicas {
 	out := run.Replicas{Verdict: findings.Unknown, States: []run.Replica{}}
 	anyCompared := slices.ContainsFunc(reads.Replicas, func(r run.ReplicaReads) bool { return r.ComparedKeys > 0 })
 	mostKeys := 0
@@ -47,7 +49,7 @@ func compareReadData(rec *record.Record, reads *run.ReplicaReadsData) run.Replic
 	}
 
 	out.Why = describeUnreadReplica(reads)
-	areOnlyDropped := rec.Testbed.KeyDrops != nil && reads.DifferingCanaries == reads.DifferingKeys
+	areOnlyDropped := isCache && reads.DifferingCanaries == reads.DifferingKeys
 	if reads.DifferingKeys > 0 && !areOnlyDropped && !reads.StillConverging && !reads.MayBeCached {
 		out.Verdict = findings.Diverged
 		out.Why = fmt.Sprintf("replicas differ on %d of %s, %s after they had caught up: %s",
@@ -66,13 +68,29 @@ func compareReadData(rec *record.Record, reads *run.ReplicaReadsData) run.Replic
 	return out
 }
 
-// countFollowerReads returns nil if no follower answered a read, and no old leader was asked.
-func countFollowerReads(rec *record.Record, reads *run.ReplicaReadsData) *run.FollowerReads {
-	out := run.FollowerReads{OldLeader: reads.OldLeader}
-	for _, r := range reads.Replicas {
-		out.Answered += r.Answered
-		out.Stale += r.Stale
+// countFollowerReads counts the answers of followers and old leaders that no claim covers, of which the given ones are
+// wrong. It returns nil if there are none.
+func countFollowerReads(rec *record.Record, wrong []history.Op) *run.FollowerReads {
+	var out run.FollowerReads
+	if stored := rec.Testbed.ReplicaReads; stored != nil && !stored.InHistory {
+		out.OldLeader = stored.OldLeader
+		for _, r := range stored.Replicas {
+			out.Answered += r.Answered
+			out.Stale += r.Stale
+		}
 	}
+
+	count := func(reads []history.Op, ofFollowers, ofOldLeaders *int) {
+		for _, read := range reads {
+			if read.IsReplicaRead() {
+				*ofFollowers++
+			} else if read.IsOldLeaderRead() {
+				*ofOldLeaders++
+			}
+		}
+	}
+	count(rec.History.SetAside.Reads, &out.Answered, &out.OldLeader.Sent)
+	count(wrong, &out.Stale, &out.OldLeader.Stale)
 	if out.Answered+out.OldLeader.Sent == 0 {
 		return nil
 	}
@@ -96,9 +114,9 @@ func howToFailStaleReads(rec *record.Record) string {
 	case load.LimitsGuarantee:
 		return "remove workload.endpoints"
 	case isBuiltIn && load.IsSpread():
-		return "use fewer keys, so that the load reads them too"
+		return "expect linearizable"
 	case isBuiltIn:
-		return "set workload.endpoints: any"
+		return "set workload.endpoints: any, and expect linearizable"
 	case load.IsSpread():
 		return declare
 	}

@@ -15,28 +15,35 @@ import (
 
 // isPolicyRestart reports whether an event is a node exit during the load after which a restart policy restarted the
 // node.
-func isPolicyRestart(e run.Event) bool {
-	if e.Type != run.NodeExited || e.T <= 0 {
+func isPolicyRestart(e run.Event) bool { return e.T > 0 && wasRestarted(e) }
+
+func wasRestarted(e run.Event) bool {
+	if e.Type != run.NodeExited {
 		return false
 	}
 	d, err := run.Unpack[run.ExitData](e)
 	return err == nil && d.Restarted
 }
 
-// countRestarts returns the number of restarts by a restart policy, in total and for each node.
-func countRestarts(rec *record.Record) (total int, byNode map[string]int) {
-	byNode = map[string]int{}
+// countRestarts returns the number of restarts by a restart policy during the load.
+func countRestarts(rec *record.Record) (total int) {
 	for _, e := range rec.Events {
 		if isPolicyRestart(e) {
-			byNode[e.Node]++
 			total++
 		}
 	}
-	return total, byNode
+	return total
 }
 
+// restartWarnings counts the exits that a restart policy has handled, also before the load.
 func restartWarnings(rec *record.Record) (warnings []string) {
-	_, counts := countRestarts(rec)
+	counts := map[string]int{}
+	for _, e := range rec.Events {
+		if wasRestarted(e) {
+			counts[e.Node]++
+		}
+	}
+
 	for _, node := range slices.Sorted(maps.Keys(counts)) {
 		times := "once"
 		if counts[node] > 1 {

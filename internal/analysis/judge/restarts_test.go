@@ -113,11 +113,12 @@ func TestRestartsDuringLoadAreCountedForEachNode(t *testing.T) {
 		exit("n3", 0, true), exit("n2", s, true), exit("n1", 2*s, true), exit("n2", 3*s, true), exit("n3", 4*s, false),
 	}}
 	var got run.Result
-	got.Restarts, _ = countRestarts(rec)
+	got.Restarts = countRestarts(rec)
 	got.Warnings = restartWarnings(rec)
 	judgetest.AssertEqual(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
 		"n1 exited once, and its restart policy started it again",
 		"n2 exited 2 times, and its restart policy started it again",
+		"n3 exited once, and its restart policy started it again",
 	}})
 }
 

@@ -24,9 +24,10 @@ func applySearchLimits(rec *record.Record, p *run.Progress) {
 	if limits == nil {
 		return
 	}
-	if p.Verdict == findings.Hang && time.Duration(p.End-p.Start) < limits.Recover {
+	minHang := limits.MinHang(p.FollowerAway != "")
+	if p.Verdict == findings.Hang && time.Duration(p.End-p.Start) < minHang {
 		p.Verdict = findings.Stalled
-		p.Why = "no write was acknowledged " + findings.SpanText(run.Span{Start: p.Start, End: p.End})
+		p.Why = p.Lack() + " " + findings.SpanText(run.Span{Start: p.Start, End: p.End})
 	}
 	if p.Verdict != findings.Hang && !stalledTooLong(rec, *p) {
 		return
@@ -34,7 +35,7 @@ func applySearchLimits(rec *record.Record, p *run.Progress) {
 	from := p.Start + timeUntilLastNodeStart(rec, *p)
 	allowed := limits.MaxStall
 	if p.Verdict == findings.Hang {
-		allowed = limits.Recover
+		allowed = minHang
 	}
 	if cause := progress.ExplainGap(rec, run.Span{Start: from, End: p.End}, int64(allowed)); cause.Why != "" {
 		p.Verdict = findings.Unknown

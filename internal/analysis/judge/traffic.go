@@ -183,22 +183,21 @@ func (j *judgement) findNoCluster() findings.Finding {
 	return findings.Finding{Reason: run.NoCluster, Why: why}
 }
 
-// withholdViolations makes each check and expectation that failed inconclusive, for the given cause.
-func (j *judgement) withholdViolations(cause findings.Finding) {
-	const why = "not judged, because the replicas formed no cluster"
+// withholdViolations makes each check and expectation that failed inconclusive.
+func (j *judgement) withholdViolations(reason run.Reason, why string) {
 	hasFailed := func(v run.Verdict) bool { return v == run.Violation || v == run.Fail }
 
 	for _, checks := range [][]run.Check{j.checks, j.res.Checks} {
 		for i, c := range checks {
 			if hasFailed(c.Verdict) {
-				checks[i] = run.Check{Name: c.Name, Verdict: run.Inconclusive, Reason: cause.Reason, Why: why}
+				checks[i] = run.Check{Name: c.Name, Verdict: run.Inconclusive, Reason: reason, Why: why}
 			}
 		}
 	}
 	for i := range j.res.Expectations {
 		if e := &j.res.Expectations[i]; hasFailed(e.Verdict) {
 			e.Verdict = run.Inconclusive
-			e.Reason = cause.Reason
+			e.Reason = reason
 			e.Why = why
 		}
 	}

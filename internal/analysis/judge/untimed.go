@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"brownout/checker"
+	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/judge/internal/checkers"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
@@ -30,6 +31,9 @@ func withUntimedRequestNote(rec *record.Record, f checker.Finding) checker.Findi
 		note = describeUntimedConflicts(rec, f.Conflicts)
 	} else if f.Name == checker.Durable && !slices.ContainsFunc(keyValue.Durability().Lost, isOfLoad) {
 		note = onlyCanariesNote
+	}
+	if note == onlyCanariesNote && rec.Plan.Target.ReplicaProgram() != nil && !claimsDurability(rec) {
+		note += "; if the store is a cache, set target.guarantees.durability: none"
 	}
 
 	f.Why = findings.JoinReasons(f.Why, note)
@@ -58,7 +62,7 @@ func describeUntimedRequest(rec *record.Record, op *history.Op) string {
 	isPromised := guarantees != nil && guarantees.Consistency.Promised == run.PromisedYes
 	isBuiltIn := rec.Plan.Target.Program == nil
 
-	why := "it counts because expect has linearizable"
+	why := "to allow stale reads, set target.guarantees.consistency: stale_reads"
 	switch {
 	case isPromised && isBuiltIn:
 		why = "it counts because the store is linearizable with this target.config"
@@ -66,6 +70,8 @@ func describeUntimedRequest(rec *record.Record, op *history.Op) string {
 		why = "if followers may be stale, set workload.endpoints: leader"
 	case isPromised:
 		why = "it counts because target.guarantees.consistency is linearizable"
+	case expects(rec, expect.Linearizable):
+		why = "it counts because expect has linearizable"
 	}
 
 	switch {

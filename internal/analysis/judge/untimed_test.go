@@ -37,9 +37,8 @@ func TestViolationThatOnlyUntimedRequestsShowNamesTheirSetting(t *testing.T) {
 		{follower, own, promise, "replica n2 shows this; if followers may be stale, set workload.endpoints", ""},
 		{follower, nil, promise, "target.config", ""},
 		{oldLeader, own, promise, "old leader n2 shows this; it counts because target.guarantees.consistency", ""},
-		{oldLeader, own, nil, "expect has linearizable", ""},
-		{oldLeader, nil, &run.Guarantees{}, "expect has linearizable", ""},
-		{canary, own, nil, "workload.canaries", "workload.canaries"},
+		{oldLeader, own, nil, "to allow stale reads", ""},
+		{canary, own, nil, "workload.canaries", "durability: none"},
 		{append(canary, ofLoad...), own, nil, "", ""},
 		{missedWrite("k5", 6, history.AuditIDBase+1, history.Audit), own, promise, "", ""},
 	} {
@@ -78,7 +77,7 @@ func TestReplicasAreEqualOnlyIfTheyAnsweredFromTheirOwnCopies(t *testing.T) {
 		{run.ReplicaReadsData{DifferingKeys: 2, DifferingCanaries: 2}, "diverged", "(workload.canaries)"},
 	} {
 		tt.reads.Replicas = []run.ReplicaReads{{ComparedKeys: 9}, {ComparedKeys: 9}}
-		got := compareReadData(&record.Record{}, &tt.reads)
+		got := compareReadData(&record.Record{}, &tt.reads, false)
 		if got.Verdict != tt.verdict || !strings.HasSuffix(got.Why, tt.ending) {
 			t.Errorf("%s: %s; want %s: … %s", got.Verdict, got.Why, tt.verdict, tt.ending)
 		}
@@ -86,12 +85,13 @@ func TestReplicasAreEqualOnlyIfTheyAnsweredFromTheirOwnCopies(t *testing.T) {
 }
 
 func TestStaleReadsOfAnOldLeaderAreCountedWithTheirRemedy(t *testing.T) {
-	reads := &run.ReplicaReadsData{OldLeader: run.OldLeaderReads{Sent: 4, Stale: 3}}
-	judgetest.AssertEqual(t, "note", countFollowerReads(&record.Record{}, reads).Note(),
-		"3 of 4 reads of an old leader were stale; to fail on them, expect linearizable")
+	read := history.Op{ID: history.OldLeaderIDBase, Phase: history.Unchecked}
+	rec := &record.Record{}
+	rec.History.SetAside.Reads = []history.Op{read, read}
+	judgetest.AssertEqual(t, "note", countFollowerReads(rec, []history.Op{read}).Note(),
+		"1 of 2 reads of an old leader were stale or wrong; to fail on them, expect linearizable")
 }
 
 func TestFollowerReadsAreLeftOutIfNoneWasAnswered(t *testing.T) {
-	reads := &run.ReplicaReadsData{Replicas: []run.ReplicaReads{{Node: "n2"}}}
-	judgetest.AssertEqual(t, "counts", countFollowerReads(&record.Record{}, reads), nil)
+	judgetest.AssertEqual(t, "counts", countFollowerReads(&record.Record{}, nil), nil)
 }

@@ -18,6 +18,7 @@ type judgement struct {
 	checks        []run.Check      // the workload's checks
 	commandChecks []run.Check      // the plan's check commands
 	toolProblem   findings.Finding // set if the load tool was broken, so that its requests prove nothing
+	setAside      setAsideReplies
 	doubts        doubts
 }
 
@@ -29,6 +30,10 @@ type candidate struct {
 
 // decideVerdict weighs each failure against the doubts, evaluates the expectations, and only then chooses the verdict.
 func (j *judgement) decideVerdict() {
+	if displaced := j.findDisplacedKeys(); displaced.Why != "" {
+		j.withholdViolations(displaced.Reason, displaced.Why)
+		j.res.Consistency.MayBeEvicted = true
+	}
 	j.doubts = j.collectDoubts()
 	store := j.weighStoreFailures()
 	j.doubts = append(j.doubts, store.doubtConsequences()...)
@@ -37,7 +42,7 @@ func (j *judgement) decideVerdict() {
 
 	ranked := j.rankCandidates(store)
 	if noCluster := j.findNoCluster(); noCluster.Why != "" {
-		j.withholdViolations(noCluster)
+		j.withholdViolations(noCluster.Reason, "not judged, because the replicas formed no cluster")
 		ranked = []candidate{{run.Inconclusive, noCluster}}
 	}
 	chosen := ranked[0]
@@ -164,6 +169,9 @@ func (j *judgement) passMessage() string {
 	}
 	if j.res.Load.HTTP && !j.res.Load.ReadsBack {
 		why += ", consistency not checked"
+	}
+	for _, u := range j.res.Unclaimed {
+		why += "; not claimed: " + u.Text
 	}
 	return why
 }

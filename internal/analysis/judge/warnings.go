@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/analysis/judge/internal/extras"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/run"
@@ -43,7 +42,7 @@ func (j *judgement) warnings(store storeFailures, ranked []candidate) []string {
 	}
 
 	all = slices.Concat(all, j.httpWarnings(), j.splitWarnings(chosen), j.stallWarnings(), hotFunctionWarnings(res.Faults),
-		j.steeringWarnings(), restartWarnings(rec), coverageWarnings(rec), extras.CanaryWarnings(rec))
+		j.steeringWarnings(), restartWarnings(rec), coverageWarnings(rec))
 	switch chosen.verdict {
 	case run.Violation:
 		all = append(all, clientProgramWarning(rec))

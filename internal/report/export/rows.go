@@ -60,7 +60,7 @@ type operationRow struct {
 	Call        int64   `parquet:"call_ns" doc:"actual send time"`
 	Return      int64   `parquet:"return_ns" doc:"time of the response or the timeout"`
 	Response    int64   `parquet:"response_ns" doc:"latency: return_ns - due_ns"`
-	Phase       string  `parquet:"phase" doc:"phase of due_ns, or else preload, audit, background or final"`
+	Phase       string  `parquet:"phase" doc:"phase of due_ns, or else preload, audit, background, unchecked or final"`
 	Faults      string  `parquet:"faults" doc:"ids of the faults, load entries and actions active when it was due, space-separated"`
 	Error       string  `parquet:"error" doc:"error message, if the outcome is not ok"`
 	Sends       int64   `parquet:"sends" doc:"number of sends; above 1 if the request was refused and repeated"`

@@ -92,7 +92,6 @@ var eventLabels = map[run.EventType]struct {
 	run.HostNoise:         {"", rankHidden},
 	run.ChecksListed:      {"", rankHidden},
 	run.ReplicasRead:      {"", rankHidden},
-	run.KeysDropped:       {"", rankHidden},
 	run.CatchUpEnded:      {"", rankHidden},
 	run.ReplicaState:      {"", rankHidden},
 	run.TrialStarted:      {"", rankHidden},

@@ -37,6 +37,18 @@ func VerdictLabel(verdict string) string {
 
 const notCheckedLabel = "not checked"
 
+// verdictUnclaimed is what reports show for a check that passed, although the run saw something against it that the
+// scenario does not claim.
+const verdictUnclaimed = "unclaimed"
+
+// shownVerdict returns the verdict with which to show a check, or an expectation of it.
+func shownVerdict(r run.Result, check, verdict string) string {
+	if VerdictSymbol(verdict) == "✓" && r.DescribeUnclaimed(check) != "" {
+		return verdictUnclaimed
+	}
+	return verdict
+}
+
 // EffectLabel returns the label that states whether a probe verified that a fault or a fix took effect.
 func EffectLabel(b run.Bit) string {
 	return cmp.Or(map[run.Bit]string{run.EffectVerified: "verified", run.EffectAbsent: "not verified"}[b],
@@ -102,7 +114,7 @@ func markHistoryIfUnchecked(c run.Consistency) run.Consistency {
 	return c
 }
 
-// skippedChecksNote names the checks that a run could not make, or returns "".
+// skippedChecksNote names the checks that a run could not make, and those with unclaimed observations, or returns "".
 func skippedChecksNote(r run.Result) string {
 	r = MarkSkippedChecks(r)
 	var names []string
@@ -117,7 +129,13 @@ func skippedChecksNote(r run.Result) string {
 			names = append(names, c.Name)
 		}
 	}
-	return withLabel(notCheckedLabel+": ", strings.Join(names, ", "))
+
+	var unclaimed []string
+	for _, u := range r.Unclaimed {
+		unclaimed = append(unclaimed, fmt.Sprintf("%d against %s", u.Count, u.Check))
+	}
+	return joinNonEmpty("; ", withLabel(notCheckedLabel+": ", strings.Join(names, ", ")),
+		withLabel("unclaimed observations: ", strings.Join(unclaimed, ", ")))
 }
 
 // lowerBoundsNote names the expectations whose value is only a lower bound, or returns "".

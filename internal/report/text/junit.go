@@ -99,7 +99,12 @@ func openQuestions(r run.Result) (lines []string) {
 		lines = append(lines, r.Failovers.String())
 	}
 
+	for _, u := range r.Unclaimed {
+		lines = append(lines, u.Check+" "+verdictUnclaimed+": "+u.Text)
+	}
+
 	r.Checks = nil
+	r.Unclaimed = nil
 	for _, c := range otherChecks(r) {
 		if c.verdict == "unknown" || c.verdict == "stalled" {
 			lines = append(lines, c.name+" "+c.verdict+": "+c.why)

@@ -31,7 +31,7 @@ func (s *shortReport) verdictRows() (expected, checks []verdictRow) {
 		name := expectedCheckName(e, s.result)
 		if i := slices.IndexFunc(checks, func(c verdictRow) bool { return c.name == name }); i >= 0 {
 			row = checks[i]
-			row.verdict = string(e.Verdict)
+			row.verdict = shownVerdict(s.result, name, string(e.Verdict))
 			row.name = e.Text
 			checks = slices.Delete(checks, i, i+1)
 		}
@@ -83,14 +83,13 @@ func expectedCheckName(e run.Expectation, r run.Result) string {
 }
 
 // printFoldedChecks prints the passed and skipped checks together on one line, and every other check on a row of its
-// own. A replica that fell behind or was stale also keeps its row.
+// own. A replica that fell behind also keeps its row.
 func (s *shortReport) printFoldedChecks(checks []verdictRow) {
 	var passed, skipped []string
 	var rest []verdictRow
 	for _, c := range checks {
 		switch {
-		case c.name == replicasCheckName && anyReplicaFellBehind(s.result),
-			c.name == "linearizable" && s.result.Consistency.FollowerReads.AnyStale():
+		case c.name == replicasCheckName && anyReplicaFellBehind(s.result), s.result.DescribeUnclaimed(c.name) != "":
 			rest = append(rest, c)
 		case VerdictSymbol(c.verdict) == "✓":
 			passed = append(passed, c.name)
@@ -169,7 +168,7 @@ func (s *shortReport) checkRows() (rows []verdictRow) {
 	} else if !r.Load.Keyed() {
 		rows = append(rows, s.checkRow("consistency", run.NotChecked, r.Consistency.Why))
 	} else if !hasOnlyWorkloadChecks(r) {
-		rows = append(rows, s.consistencyRow(), s.durabilityRow())
+		rows = append(rows, s.withUnclaimed(s.consistencyRow()), s.withUnclaimed(s.durabilityRow()))
 	}
 	for _, c := range otherChecks(r) {
 		i := slices.IndexFunc(r.Checks, func(own run.Check) bool { return own.Name == c.name })
@@ -194,11 +193,21 @@ func (s *shortReport) checkRows() (rows []verdictRow) {
 	return rows
 }
 
+// withUnclaimed adds to the row of a check what the run saw against it without a claim.
+func (s *shortReport) withUnclaimed(row verdictRow) verdictRow {
+	row.verdict = shownVerdict(s.result, row.name, row.verdict)
+	row.advice = cmp.Or(RoundMeasurements(s.result.DescribeUnclaimed(row.name)), row.advice)
+	return row
+}
+
 func (s *shortReport) checkRow(name, verdict, why string) verdictRow {
 	row := verdictRow{verdict: verdict, name: name, value: VerdictLabel(verdict)}
 	switch {
 	case VerdictSymbol(verdict) == "✓":
 		row.value = RoundMeasurements(why)
+	case verdict == verdictUnclaimed:
+		row.value = RoundMeasurements(why)
+		row.mayAdvise = true
 	case why == "" || (repeatsVerdict(s.result, why) && verdict != string(run.ReplicaStuck)):
 	default:
 		row.value += ": " + RoundMeasurements(why)

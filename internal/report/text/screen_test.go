@@ -250,11 +250,10 @@ func TestNoDensityCutsOffARemedy(t *testing.T) {
 	missed.AddCaveat(advice)
 
 	for name, r := range map[string]run.Result{
-		"stale reads of followers": {Consistency: run.Consistency{
-			Verdict:       "ok",
-			Ops:           2,
-			FollowerReads: &run.FollowerReads{Answered: 2, Stale: 1, Remedy: advice},
-		}},
+		"stale reads of followers": {
+			Consistency: run.Consistency{Verdict: "ok", Ops: 2},
+			Unclaimed:   []run.Unclaimed{{Check: run.LinearizableCheck, Count: 1, Text: advice}},
+		},
 		"a check without a verdict": {Checks: []run.Check{{Name: "unique", Verdict: run.Inconclusive, Why: advice}}},
 		"the caveat of a limit":     {Expectations: []run.Expectation{missed}},
 		"the verdict's own caveat": {

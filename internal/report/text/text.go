@@ -74,7 +74,8 @@ func printExpectations(b *printer, r run.Result) {
 	b.printHeading("Expectations", fmt.Sprintf("%d of %d met", len(met), len(r.Expectations)))
 	for _, e := range r.Expectations {
 		observed := joinNonEmpty(" at ", FormatObserved(e), ExpectationPosition(e))
-		b.printBullet(b.withVerdictSymbol(string(e.Verdict), e.Text), observed)
+		verdict := shownVerdict(r, expectedCheckName(e, r), string(e.Verdict))
+		b.printBullet(b.withVerdictSymbol(verdict, e.Text), observed)
 		if isUnmet(e) {
 			b.printDetails(joinNonEmpty(": ", string(e.Verdict), e.Why))
 		}
@@ -130,8 +131,16 @@ func printHistory(b *printer, r run.Result) {
 	b.printHeading("History", "")
 	d := r.Durability
 	if !hasOnlyWorkloadChecks(r) {
-		printConsistency(b, r.Consistency)
-		b.printBullet(b.formatCheck("durable", d.Verdict), describeDurability(d))
+		c := r.Consistency
+		c.Verdict = shownVerdict(r, run.LinearizableCheck, c.Verdict)
+		if unclaimed := r.DescribeUnclaimed(run.LinearizableCheck); unclaimed != "" {
+			c.FollowerReads = nil
+			c.Why = joinNonEmpty("; ", c.Why, unclaimed)
+		}
+		printConsistency(b, c)
+
+		details := joinNonEmpty("; ", describeDurability(d), r.DescribeUnclaimed(run.DurableCheck))
+		b.printBullet(b.formatCheck("durable", shownVerdict(r, run.DurableCheck, d.Verdict)), details)
 	}
 
 	if len(d.Lost) > 0 {
@@ -172,7 +181,7 @@ func otherChecks(r run.Result) []checkResult {
 	replicas.verdict, replicas.why = DescribeReplicas(r)
 	all := []checkResult{
 		replicas,
-		{name: "progress", verdict: r.Progress.Verdict, why: r.Progress.Why},
+		progressCheck(r),
 		majorityCheck(r),
 	}
 	all = slices.DeleteFunc(all, func(c checkResult) bool { return c.why == "" })
@@ -186,6 +195,20 @@ func otherChecks(r run.Result) []checkResult {
 		all = append(all, checkResult{c.Name, string(c.Verdict), cmp.Or(c.Brief, why), c.Output})
 	}
 	return all
+}
+
+// progressCheck returns a stall or a hang, and otherwise the failed requests that no fault explains.
+func progressCheck(r run.Result) checkResult {
+	check := checkResult{name: run.ProgressCheck, verdict: r.Progress.Verdict, why: r.Progress.Why}
+	switch unclaimed := r.DescribeUnclaimed(check.name); {
+	case unclaimed == "":
+	case check.verdict == "ok" || check.verdict == run.NotChecked:
+		check.verdict = verdictUnclaimed
+		check.why = unclaimed
+	case check.verdict == "stalled":
+		check.why += "; " + unclaimed
+	}
+	return check
 }
 
 // majorityCheck returns the first partition in which a connected majority was not seen to make progress. It returns

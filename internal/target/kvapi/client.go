@@ -66,8 +66,6 @@ type caller struct {
 	outsideLoad bool // see [workload.Cluster.OutsideLoad]
 
 	readsOneReplica, knownToServe bool // see [workload.Cluster.ReadsOneReplica]
-	// hasReadOnConnection is set once that replica has answered a read on the current connection.
-	hasReadOnConnection bool
 	// setupMissingSince is the time of the first response since the last success that asked for the step setup.
 	setupMissingSince time.Time
 }
@@ -98,7 +96,6 @@ func newCaller(to workload.Cluster, seen *observations) (*caller, error) {
 
 // Open implements [client.Opener].
 func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
-	c.hasReadOnConnection = false
 	err := c.sender.Open(ctx, addr, deadline)
 	if err != nil {
 		c.seen.noteOutage(addr)
@@ -119,7 +116,9 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	switch {
 	case req.Kind == history.Get:
 		a := attemptForRead(c.sendAndConfirm(ctx, to, step{name: stepGet, key: req.Key}))
-		if c.outsideLoad && errors.Is(a.Err, errNotServing) {
+		isUnconfirmed := errors.Is(a.Err, history.ErrUnconfirmedAbsence) ||
+			errors.Is(a.Err, history.ErrUnconfirmedValue)
+		if c.outsideLoad && !c.readsOneReplica && isUnconfirmed {
 			a.Result = client.NotApplied // Another node may accept writes.
 		}
 		return a

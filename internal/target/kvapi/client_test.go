@@ -91,6 +91,10 @@ func summarize(rep history.Reply) string {
 		summary += " unreadable"
 	case errors.Is(rep.Err, history.ErrUnfamiliarReply):
 		summary += " unfamiliar"
+	case errors.Is(rep.Err, history.ErrUnconfirmedAbsence):
+		summary += " may be absent"
+	case errors.Is(rep.Err, history.ErrUnconfirmedValue):
+		summary += " may be corrupt"
 	case rep.Swapped:
 		summary += " swapped"
 	}

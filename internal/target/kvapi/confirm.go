@@ -2,52 +2,29 @@ package kvapi
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"time"
 
+	"brownout/internal/history"
 	"brownout/internal/workload"
 )
 
-var errNotServing = errors.New("the node also fails a test write, so its reply proves nothing")
-
-// sendAndConfirm sends a step for a key of the load. A reply that would accuse the store counts only if the node serves
-// requests: a web server whose application has not started may answer every request like that for an absent key.
+// sendAndConfirm sends a step for a key of the load. If the reply would accuse the store, it tests whether the node
+// serves requests: a web server whose application has not started may answer every request like that for an absent key.
+// A reply that stays unconfirmed is marked, and the judge decides what it shows.
 func (c *caller) sendAndConfirm(ctx context.Context, to destination, s step) result {
-	if c.readsOneReplica {
-		return c.readReplica(ctx, to, s)
-	}
-
 	before := c.seen.key(s.key)
 	sentAt := time.Now()
 
 	r := c.send(ctx, to, s)
-	if c.profile.WrittenKey != "" && isSuspect(s, before, r) {
+	if c.profile.WrittenKey != "" && !c.knownToServe && isSuspect(s, before, r) {
 		r = c.confirm(ctx, to, s, r, sentAt)
 	}
 
 	c.seen.noteKey(s, before, r)
 	return r
-}
-
-// readReplica is like [caller.sendAndConfirm], but writes nothing.
-func (c *caller) readReplica(ctx context.Context, to destination, s step) result {
-	r := c.send(ctx, to, s)
-	isTrusted := c.knownToServe || c.profile.WrittenKey == "" || errorCode(r) == "NoSuchKey"
-	if isTrusted || !isSuspect(s, keyState{mayExist: true}, r) {
-		c.hasReadOnConnection = r.isRead()
-		return r
-	}
-
-	if !c.returnsWrittenKey(ctx, to) {
-		return result{err: fmt.Errorf("%s: %w (%s)", s.name, workload.ErrNoTestWrite, r.Describe())}
-	}
-	if c.hasReadOnConnection && !r.EndsAtClose { // The node served reads both before and after this reply.
-		return r
-	}
-	return c.send(ctx, to, s) // The node may have started just after its first reply.
 }
 
 // isSuspect reports whether a reply denies a key that has had a value, or returns something that no client has written.
@@ -69,27 +46,45 @@ func startsLikeValue(text string) bool {
 
 // confirm returns the result that stands for a suspect reply.
 func (c *caller) confirm(ctx context.Context, to destination, s step, suspect result, sentAt time.Time) result {
+	if !c.isServing(ctx, to, suspect) {
+		return asUnconfirmed(suspect)
+	}
 	mayBeCutShort := suspect.EndsAtClose && suspect.Status == http.StatusOK
-	switch isServing := c.isServing(ctx, to, suspect); {
-	case !isServing && !suspect.isRead():
-		return suspect
-	case !isServing:
-		return result{err: fmt.Errorf("%s: %w (%s)", s.name, errNotServing, suspect.Describe())}
-	case c.seen.wasServingAt(to.addr, sentAt) && !mayBeCutShort:
+	if c.seen.wasServingAt(to.addr, sentAt) && !mayBeCutShort {
 		return suspect
 	}
 
 	// The node may have started just after its reply, or one of its workers may have crashed during it.
 	again := c.send(ctx, to, step{name: stepGet, key: s.key, wantsVersion: s.wantsVersion})
-	if s.name == stepGet || again.class == classAbsent {
+	isRepeated := again.isRead() && again.class == suspect.class && again.value == suspect.value
+	switch {
+	case again.class == classAbsent, s.name == stepGet && (isRepeated || mayBeCutShort || !suspect.isRead()):
 		return again
+	case s.name == stepGet:
+		return asUnconfirmed(suspect)
 	}
 	return result{err: suspect.err}
 }
 
+// asUnconfirmed returns the error for an answer of a node that may not have started. It leaves other replies alone.
+func asUnconfirmed(r result) result {
+	switch r.class {
+	case classAbsent:
+		return result{err: fmt.Errorf("%w (%s)", history.ErrUnconfirmedAbsence, r.Describe())}
+	case classOK:
+		return result{err: fmt.Errorf("%w (%s)", history.ErrUnconfirmedValue, r.Describe())}
+	}
+	return r
+}
+
 // isServing reports whether the node that sent a suspect reply accepts a write. A follower that returns another key
-// also serves, except for the reads that prove a loss.
+// also serves, except for the reads that prove a loss. A replica that is read directly gets no write.
 func (c *caller) isServing(ctx context.Context, to destination, suspect result) bool {
+	isStoresOwnCode := errorCode(suspect) == "NoSuchKey"
+	if c.readsOneReplica {
+		return isStoresOwnCode || c.returnsWrittenKey(ctx, to)
+	}
+
 	// The write may hang on a node without a quorum, so leave time for the reads.
 	hurried := destination{to.addr, time.Now().Add(time.Until(to.deadline) / 2)}
 	write := step{name: stepPut, key: c.profile.WrittenKey, value: fmt.Sprint("v", time.Now().UnixNano())}
@@ -102,11 +97,9 @@ func (c *caller) isServing(ctx context.Context, to destination, suspect result) 
 		return true
 	case written.Status == suspect.Status, c.outsideLoad, workload.IsAuditRead(ctx):
 		return false
-	case errorCode(suspect) == "NoSuchKey": // Only the store itself sends this code.
-		return true
 	}
 
-	return c.returnsWrittenKey(ctx, to)
+	return isStoresOwnCode || c.returnsWrittenKey(ctx, to)
 }
 
 func (c *caller) returnsWrittenKey(ctx context.Context, to destination) bool {

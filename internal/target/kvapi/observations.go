@@ -8,8 +8,8 @@ import (
 const (
 	maxObservedKeys = 1 << 20
 	maxWordings     = 1000
-	// maxWriteGap is the longest time between two acknowledged writes in which a node is taken to have served.
-	maxWriteGap = time.Second
+	// maxServingGap is the longest time between two successes in which a node is taken to have served.
+	maxServingGap = time.Second
 )
 
 // observations holds what the clients of a load have seen of the store. It is safe for concurrent use.
@@ -29,7 +29,8 @@ type keyState struct {
 	outdatedVersion string // a version that an acknowledged write has replaced
 }
 
-// A servingPeriod is the time in which a node has acknowledged writes, without a failure or a long gap.
+// A servingPeriod is the time in which a node has acknowledged writes or returned values, without a failure or a long
+// gap.
 type servingPeriod struct{ first, last time.Time }
 
 func newObservations() *observations {
@@ -79,7 +80,7 @@ func (o *observations) noteNode(addr string, s step, r result) {
 	if !r.isRead() && !r.isConditionRefused() {
 		o.noteOutage(addr)
 	}
-	if s.name == stepGet || r.class != classOK {
+	if r.class != classOK || (s.name == stepGet && !startsLikeValue(r.value)) {
 		return
 	}
 
@@ -87,7 +88,7 @@ func (o *observations) noteNode(addr string, s step, r result) {
 	defer o.mu.Unlock()
 	now := time.Now()
 	period := o.serving[addr]
-	if now.Sub(period.last) > maxWriteGap {
+	if now.Sub(period.last) > maxServingGap {
 		period.first = now
 	}
 	period.last = now
@@ -100,7 +101,7 @@ func (o *observations) noteOutage(addr string) {
 	delete(o.serving, addr)
 }
 
-// wasServingAt reports whether a node acknowledged writes both before and after t, and had no failure in between.
+// wasServingAt reports whether a node served both before and after t, and had no failure in between.
 func (o *observations) wasServingAt(addr string, t time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

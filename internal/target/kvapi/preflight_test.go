@@ -113,7 +113,7 @@ func TestOnlyAFamiliarReplyOfAServingNodeCounts(t *testing.T) {
 		return func(s *fakeStore) { s.objects["k1"] = object{value: value} }
 	}
 	startsAfterOneReply := func(s *fakeStore) {
-		time.Sleep(2 * maxWriteGap)
+		time.Sleep(2 * maxServingGap)
 		replies(1, 404, "")(s)
 	}
 	lagsReadOnly := func(s *fakeStore) {
@@ -131,17 +131,17 @@ func TestOnlyAFamiliarReplyOfAServingNodeCounts(t *testing.T) {
 		isFinal bool
 		want    string
 	}{
-		{"starting, with the usual 404", replies(always, 404, ""), get, false, "fail"},
-		{"starting, and a delete", replies(always, 404, ""), remove, false, "unknown"},
+		{"starting, with the usual 404", replies(always, 404, ""), get, false, "fail may be absent"},
+		{"starting, and a delete", replies(always, 404, ""), remove, false, "unknown may be absent"},
 		{"starting, with a page", replies(always, 404, "<html>"), get, false, "unknown unfamiliar"},
 		{"starting, with a page and 200", replies(always, 200, "<html>"), get, false, "unknown unfamiliar"},
-		{"starting, with a text", replies(always, 200, "starting"), get, false, "fail"},
-		{"starting, with no body", replies(always, 200, ""), get, false, "fail"},
-		{"has just started", startsAfterOneReply, get, false, "ok v2"},
+		{"starting, with a text", replies(always, 200, "starting"), get, false, "fail may be corrupt"},
+		{"starting, with no body", replies(always, 200, ""), get, false, "fail may be corrupt"},
+		{"has just started", startsAfterOneReply, get, false, "fail may be absent"},
 		{"hides a key once", replies(1, 404, ""), get, false, "ok"},
 		{"lost everything", func(s *fakeStore) { clear(s.objects) }, get, true, "ok"},
 		{"stale follower", lagsReadOnly, get, false, "ok"},
-		{"stale follower at the end", lagsReadOnly, get, true, "fail"},
+		{"stale follower at the end", lagsReadOnly, get, true, "fail may be absent"},
 		{"corrupt value", stores(garbage), get, false, "ok " + garbage},
 		{"huge value", stores(huge), get, false, "ok " + huge[:256<<10+4*32]},
 		{"error with 200", replies(1, 200, `{"error": "no leader"}`), putV3, false, "unknown unfamiliar"},

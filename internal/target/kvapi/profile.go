@@ -107,6 +107,11 @@ func (c *caller) isFamiliar(ctx context.Context, to destination, s step, r resul
 	}
 
 	pattern := c.profile.Patterns[replyKind(s, r)]
+	if s.name == stepDelete && len(pattern) == 0 && r.class == classOK && len(r.Body) > 0 && c.needsPattern(s, r) {
+		// Only canaries are deleted, so the preflight has not seen this reply. It may be a refusal.
+		return c.meansSuccess(ctx, to, s, formOf(s, r))
+	}
+
 	// A corrupt value is left to the checks, whatever it looks like.
 	isValue := r.value != "" && (startsLikeValue(r.value) || len(r.value) == c.profile.MaxValueSize)
 	if len(pattern) == 0 || (s.name == stepGet && isValue) {

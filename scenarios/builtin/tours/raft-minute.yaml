@@ -17,7 +17,7 @@ timeline:
     - {at: 24s, for: 9s, rate: 0.3x}
     - {at: 41s, for: 9s, rate: 0.3x}
   faults:
-    # A follower falls so far behind that it needs a snapshot, and later leads.
+    # A follower falls so far behind that it needs a snapshot, and later leads. The others must serve without it.
     - {at: 0s, for: 7s, net.partition: {isolate: one follower, plane: peer}}
     - {at: 7s, for: 4s, net.partition: {isolate: leader, plane: peer}}
     - {at: 11s, for: 4s, net.partition: {isolate: leader, plane: peer}}

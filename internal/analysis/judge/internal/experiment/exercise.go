@@ -6,6 +6,8 @@ package experiment
 
 import (
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"brownout/internal/analysis/interference"
@@ -36,12 +38,15 @@ func FindStarvedPeriod(rec *record.Record, res *run.Result) findings.Finding {
 
 	host := rec.Interference().Only(
 		interference.Quota, interference.OtherPrograms, interference.Steal, interference.Disk)
+	failovers := sync.OnceValue(func() []run.Span { return failoverSpans(rec, res.Faults) })
 	for _, period := range periodsWithQuorum(rec, res) {
 		if !period.isHostsFault(host.LostShare(period.Span)) {
 			continue
 		}
 
-		if share, what := unservedShare(rec, period.Span); interference.Distorts(share) {
+		// A failover explains its timeouts only if the store also served the period after it.
+		excused := slices.DeleteFunc(slices.Clone(failovers()), func(s run.Span) bool { return s.End >= period.End })
+		if share, what := unservedShare(rec, period.Span, excused); interference.Distorts(share) {
 			worst, _ := host.Worst(period.Span)
 			worst.MarkNoisy(&res.Host, "")
 			why := fmt.Sprintf("the store was hardly tested: %.0f %% of the %s in %s timed out or were not sent, and %s",
@@ -75,12 +80,34 @@ func periodsWithQuorum(rec *record.Record, res *run.Result) (periods []testedPer
 	return periods
 }
 
+// usualFailoverTime is how long a store may take to serve again, unless its own timeouts are known to be longer.
+const usualFailoverTime = int64(5 * time.Second)
+
+// failoverSpans returns the times in which requests fail on a quiet host too: from the start of an outage that may
+// include the leader, to the next acknowledged write.
+func failoverSpans(rec *record.Record, faults []run.Fault) (spans []run.Span) {
+	for _, f := range faults {
+		if follower, _ := FollowerLostTo(rec, f); follower != "" || !StopsOrCuts(record.EffectsOf(f)) {
+			continue
+		}
+
+		span := run.Span{Start: f.Start, End: f.Start + max(usualFailoverTime, rec.Manifest.Target.FailoverTime)}
+		for o := range rec.OpsDuring(span.Start, span.End) {
+			if o.Call > f.Start && record.IsAcknowledgedWrite(o) {
+				span.End = min(span.End, o.Return)
+			}
+		}
+		spans = append(spans, span)
+	}
+	return record.MergeSpans(spans)
+}
+
 // unservedShare returns the share of a period's writes that failed for lack of time, or that of all its requests if the
-// load has no keys or no writes.
-func unservedShare(rec *record.Record, period run.Span) (share float64, what string) {
+// load has no keys or no writes. It leaves out those that met a failover.
+func unservedShare(rec *record.Record, period run.Span, failovers []run.Span) (share float64, what string) {
 	var requests, writes struct{ all, unserved float64 }
 	for o := range rec.OpsDuring(period.Start, period.End) {
-		if !period.Contains(o.Due) {
+		if !period.Contains(o.Due) || record.OverlapWith(failovers, o.Due, o.Return) > 0 {
 			continue
 		}
 

@@ -61,6 +61,47 @@ func leadersLostTo(rec *record.Record, f run.Fault) (lost []run.LeaderEvent) {
 	return lost
 }
 
+// observerDelay is how late the run may notice a new leader.
+const observerDelay = int64(time.Second)
+
+// FollowerLostTo returns the follower that a fault stopped or cut off from all its peers, and the replicas that remain.
+// It returns "" if the fault did anything else, or if the node may have led.
+func FollowerLostTo(rec *record.Record, f run.Fault) (follower string, remaining []string) {
+	if f.Bit != run.EffectVerified || !StopsOrCuts(record.EffectsOf(f)) || rec.Testbed.NumShards != 1 {
+		return "", nil
+	}
+
+	site := f.Site()
+	replicas := ReplicaSetOf(rec, leaderAt(rec, 0, f.Start).Node)
+	remaining = connectedMajority(replicas, site)
+	remains := func(node string) bool { return slices.Contains(remaining, node) }
+	lost := slices.DeleteFunc(slices.Clone(replicas), remains)
+	if remaining == nil || len(lost) != 1 || !isOnlyIsolationOf(site, lost[0], remaining) {
+		return "", nil
+	}
+
+	around := run.Span{Start: f.Start, End: f.Start}.Widen(observerDelay)
+	leadsAround := func(e run.LeaderEvent) bool { return e.Node == lost[0] && around.Contains(e.At) }
+	if leaderAt(rec, 0, around.Start).Node == lost[0] || slices.ContainsFunc(rec.Testbed.Leaders, leadsAround) {
+		return "", nil
+	}
+	return lost[0], remaining
+}
+
+// isOnlyIsolationOf reports whether a site is a node, or links of that node that include all to and from its peers.
+func isOnlyIsolationOf(site run.Site, node string, peers []string) bool {
+	if site.Links == nil {
+		return slices.Equal(site.Nodes, []string{node})
+	}
+
+	isElsewhere := func(l run.Link) bool { return !l.Touches(node) }
+	keepsLink := func(peer string) bool {
+		return !slices.Contains(site.Links, run.Link{From: node, To: peer}) ||
+			!slices.Contains(site.Links, run.Link{From: peer, To: node})
+	}
+	return !slices.ContainsFunc(site.Links, isElsewhere) && !slices.ContainsFunc(peers, keepsLink)
+}
+
 // leaderAt returns the latest leader of a shard that has only one at a time, or the zero value.
 func leaderAt(rec *record.Record, shard int, at int64) (leader run.LeaderEvent) {
 	for _, e := range rec.Testbed.Leaders {

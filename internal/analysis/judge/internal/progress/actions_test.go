@@ -26,7 +26,7 @@ func TestNodeNoLongerCountsAsDownOnceRemovedFromTheCluster(t *testing.T) {
 		{"unknown outcome", []run.Event{leaving}, [][2]int64{{1, 100}}},
 	} {
 		var got [][2]int64
-		for _, s := range unavailablePeriods(&record.Record{Events: tt.events}, 100) {
+		for _, s := range unavailablePeriods(&record.Record{Events: tt.events}, 100, "") {
 			got = append(got, [2]int64{s.Start, s.End})
 		}
 		if diff := cmp.Diff(tt.want, got); diff != "" {
@@ -71,6 +71,6 @@ func TestStoreMayBeUnavailableDuringNodeDowntimeActionsAndMembershipChanges(t *t
 		},
 	} {
 		rec := &record.Record{Events: tt.events}
-		judgetest.AssertEqual(t, tt.name, unavailablePeriods(rec, end), tt.want)
+		judgetest.AssertEqual(t, tt.name, unavailablePeriods(rec, end, ""), tt.want)
 	}
 }

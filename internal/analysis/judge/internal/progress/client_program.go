@@ -37,12 +37,11 @@ func ReasonForClientFailure(f history.ClientFailure) run.Reason {
 	return run.ClientBroken
 }
 
-// ClientFailedMostWrites reports whether the client failed on at least half of the writes in p, a period without
-// acknowledged writes.
+// ClientFailedMostWrites reports whether the client failed on at least half of the requests of the gap p.
 func ClientFailedMostWrites(rec *record.Record, p run.Progress) bool {
 	n := 0
 	for o := range rec.OpsDuring(p.Start, p.End) {
-		if !o.Kind.IsRead() && o.ClientFailure().Certain() {
+		if isOfGap(p, o) && o.ClientFailure().Certain() {
 			n++
 		}
 	}

@@ -271,7 +271,7 @@ func findOtherCauseOfStall(rec *record.Record, p *partitionPeriod, others []run.
 			return findings.Finding{Reason: run.TooLittleData, Why: fmt.Sprintf("%s %s may be the cause", f.ID, f.Kind)}
 		}
 	}
-	if record.OverlapWith(record.MergeSpans(unavailablePeriods(rec, p.End)), last.Start, last.End) > 0 {
+	if record.OverlapWith(record.MergeSpans(unavailablePeriods(rec, p.End, "")), last.Start, last.End) > 0 {
 		return findings.Finding{Reason: run.TooLittleData, Why: "a node was down, or an action was running"}
 	}
 	isEarlierAck := func(o *history.Op) bool {
@@ -283,8 +283,7 @@ func findOtherCauseOfStall(rec *record.Record, p *partitionPeriod, others []run.
 			Why:    "the store had acknowledged none before the partition either",
 		}
 	}
-	writes := run.Progress{Start: gap.Start, End: gap.End, Tried: MinHangAttempts}
-	if storeRanOutOfSpace(rec, WriteGapTracker{Longest: writes, AnyAck: true, firstAck: gap.Start}) {
+	if wasAtLimit(rec, run.Progress{Start: gap.Start, End: gap.End, Tried: MinHangAttempts}) {
 		return findings.Finding{Reason: run.TooLittleData, Why: "the store was full"}
 	}
 	if stalled := rec.Interference().Only(interference.Nodes); stalled.LostTime(last) > 0 {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/opstats"
@@ -23,9 +22,12 @@ const (
 	MinHangAttempts = 3 // minimum number of attempted writes for a hang
 )
 
+// severities lists the verdicts on progress, the worst one last.
+var severities = []string{run.NotChecked, findings.OK, findings.Stalled, findings.Unknown, findings.Hang}
+
 // AssessProgress finds the longest period in which writes were attempted and none was acknowledged. If it lasted
-// HangThreshold while no fault was active and all nodes were up, it is a hang. Each shard is examined separately,
-// because one shard may hang while the others work.
+// HangThreshold while the store had to serve, it is a hang. So is such a period without an answered read. Each shard is
+// examined separately, because one shard may hang while the others work.
 func AssessProgress(rec *record.Record, faults []run.Fault) run.Progress {
 	switch source := rec.Plan.Load.Source(); {
 	case !source.Adjustable:
@@ -33,47 +35,74 @@ func AssessProgress(rec *record.Record, faults []run.Fault) run.Progress {
 	case !source.Keyed:
 		return httpProgress(rec, faults)
 	}
-	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
-	severity := []string{findings.OK, findings.Stalled, findings.Unknown, findings.Hang}
-	found := false
-	wholeRun := writeGapsByShard(rec, run.Span{Start: record.AllTime.Start, End: rec.LoadEnd()})
-	faultFreeGaps := make([][]WriteGapTracker, len(wholeRun)) // the write gaps in each fault-free period, by shard
-	hasLongGap := slices.ContainsFunc(wholeRun, func(s WriteGapTracker) bool {
+
+	periods := servicePeriods(rec, faults)
+	writes := assessRequests(rec, periods, false)
+	reads := assessRequests(rec, periods, true)
+
+	// While writes stall too, their rules decide: a backlog or an election holds up both.
+	stallOfWrites := run.Span{Start: writes.Start, End: writes.End}
+	isOwnGap := 2*stallOfWrites.Overlap(run.Span{Start: reads.Start, End: reads.End}) < reads.End-reads.Start
+	isWorse := slices.Index(severities, reads.Verdict) > slices.Index(severities, writes.Verdict)
+	if isWorse && (isOwnGap || writes.Verdict == findings.OK) && reads.Verdict != findings.OK {
+		return reads
+	}
+	return writes
+}
+
+// assessRequests returns the worst progress of the reads or of the writes among the shards.
+func assessRequests(rec *record.Record, periods []servicePeriod, ofReads bool) run.Progress {
+	untilLoadEnd := run.Span{Start: record.AllTime.Start, End: rec.LoadEnd()}
+	wholeRun := gapsByShard(rec, servicePeriod{Span: untilLoadEnd}, ofReads)
+	owedGaps := make([][]GapTracker, len(wholeRun)) // the gaps in each of the periods, by shard
+	hasLongGap := slices.ContainsFunc(wholeRun, func(s GapTracker) bool {
 		return s.Longest.End-s.Longest.Start >= int64(HangThreshold)
 	})
-	for _, period := range faultFreeSpans(rec, faults) {
-		if period.End-period.Start < int64(HangThreshold) || !hasLongGap {
+	for _, period := range periods {
+		if period.Length() < int64(HangThreshold) || !hasLongGap {
 			continue // this period cannot contain a hang
 		}
-		for shard, s := range writeGapsByShard(rec, period) {
-			faultFreeGaps[shard] = append(faultFreeGaps[shard], s)
+		for shard, s := range gapsByShard(rec, period, ofReads) {
+			owedGaps[shard] = append(owedGaps[shard], s)
 		}
 	}
+
+	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
 	for shard, s := range wholeRun {
-		if !s.anyAttempt && findWriteAtLoadEnd(rec, shard, isAttemptedWrite) == nil {
+		if !s.anyAttempt && (ofReads || findWriteAtLoadEnd(rec, shard, isAttemptedWrite) == nil) {
 			continue
 		}
-		s.AnyAck = s.AnyAck || findWriteAtLoadEnd(rec, shard, record.IsAcknowledgedWrite) != nil
-		noWrite := "no write"
-		if rec.Plan.Target.Shards() > 1 {
-			noWrite = fmt.Sprint("no write to shard ", shard)
-		}
-		p := ShardProgress(rec, s, faultFreeGaps[shard], noWrite)
+		s.AnyAck = s.AnyAck || ofReads || findWriteAtLoadEnd(rec, shard, record.IsAcknowledgedWrite) != nil
+
+		p := ShardProgress(rec, s, owedGaps[shard], describeLack(rec, ofReads, shard))
 		p.Shard = shard
-		order := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict),
-			int(p.End-p.Start-(worst.End-worst.Start)))
-		if !found || order > 0 {
+		order := cmp.Or(slices.Index(severities, p.Verdict)-slices.Index(severities, worst.Verdict),
+			cmp.Compare(p.End-p.Start, worst.End-worst.Start))
+		if order > 0 {
 			worst = p
-			found = true
 		}
 	}
 	return worst
 }
 
-// isAttemptedWrite reports whether an operation is a write that was sent.
-func isAttemptedWrite(o *history.Op) bool {
-	return !o.Kind.IsRead() && (o.Error == "" || o.Return > o.Call)
+// describeLack returns a phrase such as "no write to shard 1 was acknowledged".
+func describeLack(rec *record.Record, ofReads bool, shard int) string {
+	switch {
+	case rec.Plan.Target.Shards() == 1:
+		return run.Progress{OfReads: ofReads}.Lack()
+	case ofReads:
+		return fmt.Sprintf("no read of shard %d was answered", shard)
+	}
+	return fmt.Sprintf("no write to shard %d was acknowledged", shard)
 }
+
+// isOfGap reports whether an operation is of the class whose gap p describes.
+func isOfGap(p run.Progress, o *history.Op) bool { return o.Kind.IsRead() == p.OfReads }
+
+// isAttemptedWrite reports whether an operation is a write that was sent.
+func isAttemptedWrite(o *history.Op) bool { return !o.Kind.IsRead() && wasSent(o) }
+
+func wasSent(o *history.Op) bool { return o.Error == "" || o.Return > o.Call }
 
 // findWriteAtLoadEnd returns the first matching write to a shard that was still unfinished when the load ended.
 func findWriteAtLoadEnd(rec *record.Record, shard int, match func(*history.Op) bool) *history.Op {
@@ -82,16 +111,14 @@ func findWriteAtLoadEnd(rec *record.Record, shard int, match func(*history.Op) b
 	})
 }
 
-// ShardProgress judges the progress of one shard by its periods without acknowledged writes, both in the whole run and
-// in the fault-free periods. noWrite is the phrase that begins the messages, such as "no write to shard 1".
-func ShardProgress(
-	rec *record.Record, wholeRun WriteGapTracker, faultFreeGaps []WriteGapTracker, noWrite string,
-) run.Progress {
+// ShardProgress judges the progress of one shard by its gaps, both in the whole run and in the periods in which the
+// store had to serve. lack begins the messages; see [describeLack].
+func ShardProgress(rec *record.Record, wholeRun GapTracker, owedGaps []GapTracker, lack string) run.Progress {
 	var longest, excused, drained run.Progress
-	for _, s := range faultFreeGaps {
+	for _, s := range owedGaps {
 		p := s.Longest
 		gapLength := p.End - p.Start
-		if gapLength < int64(HangThreshold) || p.Tried < MinHangAttempts || storeRanOutOfSpace(rec, s) {
+		if gapLength < int64(HangThreshold) || p.Tried < MinHangAttempts || wasAtLimit(rec, p) {
 			continue
 		}
 		if wasTimelyElection(rec, p) {
@@ -104,13 +131,14 @@ func ShardProgress(
 		if ClientFailedMostWrites(rec, p) {
 			excused = p
 			excused.Verdict = findings.Unknown
-			excused.Why = "the client failed on most writes " + findings.SpanText(run.Span{Start: p.Start, End: p.End})
+			gap := run.Span{Start: p.Start, End: p.End}
+			excused.Why = "the client failed on most requests " + findings.SpanText(gap)
 			continue
 		}
 		if cause := ExplainGap(rec, run.Span{Start: p.Start, End: p.End}, int64(HangThreshold)); cause.Why != "" {
 			p.Verdict = findings.Unknown
 			p.Reason = cause.Reason
-			p.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s, but %s", noWrite,
+			p.Why = fmt.Sprintf("%s for %s starting at %s, but %s", lack,
 				quantity.Time(gapLength), quantity.TimeOffset(p.Start), cause.Why)
 			if gapLength > excused.End-excused.Start {
 				excused = p
@@ -124,15 +152,18 @@ func ShardProgress(
 	switch {
 	case longest.End > longest.Start:
 		longest.Verdict = findings.Hang
-		longest.Why = fmt.Sprintf("hang: %s was acknowledged for %s starting at %s (%d attempted), "+
-			"with no fault active and a quorum up", noWrite,
-			quantity.Time(longest.End-longest.Start), quantity.TimeOffset(longest.Start), longest.Tried)
+		situation := "with no fault active and a quorum up"
+		if longest.FollowerAway != "" {
+			situation = "while only the follower " + longest.FollowerAway + " was away"
+		}
+		longest.Why = fmt.Sprintf("hang: %s for %s starting at %s (%d attempted), %s", lack,
+			quantity.Time(longest.End-longest.Start), quantity.TimeOffset(longest.Start), longest.Tried, situation)
 		return longest
 	case excused.End > excused.Start:
 		return excused
 	case drained.End > drained.Start && drained.End == wholeRun.Longest.End:
 		drained.Verdict = findings.Stalled
-		drained.Why = noWrite + " was acknowledged " +
+		drained.Why = lack + " " +
 			findings.SpanText(run.Span{Start: drained.Start, End: drained.End}) +
 			", while a backlog drained"
 		return drained
@@ -141,7 +172,7 @@ func ShardProgress(
 	longest.Verdict = findings.OK
 	if (longest.End-longest.Start >= int64(HangThreshold) && longest.Tried >= MinHangAttempts) || !wholeRun.AnyAck {
 		longest.Verdict = findings.Stalled
-		longest.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s", noWrite,
+		longest.Why = fmt.Sprintf("%s for %s starting at %s", lack,
 			quantity.Time(longest.End-longest.Start), quantity.TimeOffset(longest.Start))
 	}
 	return longest
@@ -161,44 +192,44 @@ func wasTimelyElection(rec *record.Record, gap run.Progress) bool {
 	return writesResumed && isTimely && slices.ContainsFunc(run.Elections(rec.Testbed.Leaders), isAroundEnd)
 }
 
-// A WriteGapTracker tracks the longest time without an acknowledged write on one shard in a period.
-type WriteGapTracker struct {
-	// Longest is the longest gap so far. A gap lasts from a write's call to the next acknowledgement, or to the end of
-	// the period.
+// A GapTracker tracks the longest time without an acknowledged write, or without an answered read, on one shard in a
+// period.
+type GapTracker struct {
+	// Longest is the longest gap so far. A gap lasts from a call to the next success, or to the end of the period.
 	Longest            run.Progress
 	anyAttempt, AnyAck bool
-	firstAck           int64
 }
 
-func (t *WriteGapTracker) addGap(gap opstats.Outage) {
+func (t *GapTracker) addGap(gap opstats.Outage) {
 	if gap.Length() > t.Longest.End-t.Longest.Start {
-		t.Longest = run.Progress{Start: gap.Start, End: gap.End, Tried: gap.Requests}
+		t.Longest.Start, t.Longest.End = gap.Start, gap.End
+		t.Longest.Tried = gap.Requests
 	}
 }
 
-func (t *WriteGapTracker) noteAck(at int64) {
-	if !t.AnyAck || at < t.firstAck {
-		t.AnyAck, t.firstAck = true, at
-	}
-}
-
-// writeGapsByShard returns the write gaps of each shard in a period. Only the writes that reached the store can show a
-// hang, so a gap begins with a call.
-func writeGapsByShard(rec *record.Record, period run.Span) []WriteGapTracker {
-	out := make([]WriteGapTracker, rec.Plan.Target.Shards())
+// gapsByShard returns the gaps of each shard in a period. Only the requests that reached the store can show a hang, so
+// a gap begins with a call.
+func gapsByShard(rec *record.Record, period servicePeriod, ofReads bool) []GapTracker {
+	class := run.Progress{OfReads: ofReads, FollowerAway: period.followerAway}
+	out := slices.Repeat([]GapTracker{{Longest: class}}, rec.Plan.Target.Shards())
 	finders := make([]opstats.OutageFinder, len(out))
 	for shard := range finders {
 		finders[shard].Found = out[shard].addGap
 	}
 
-	for part := range rec.SplitForSorting(period) {
+	for part := range rec.SplitForSorting(period.Span) {
 		for o := range rec.OpsDuring(part.Start, part.End) {
-			shard := record.ShardOf(&rec.Plan.Target, o.Key)
-			if part.Contains(o.Return) && record.IsAcknowledgedWrite(o) {
-				finders[shard].AddSuccess(o.Return)
-				out[shard].noteAck(o.Return)
+			if !isOfGap(class, o) {
+				continue
 			}
-			if part.Contains(o.Call) && isAttemptedWrite(o) {
+
+			shard := record.ShardOf(&rec.Plan.Target, o.Key)
+			hasSucceeded := record.IsAcknowledgedWrite(o) || (ofReads && o.Served())
+			if hasSucceeded && part.Contains(o.Return) {
+				finders[shard].AddSuccess(o.Return)
+				out[shard].AnyAck = true
+			}
+			if part.Contains(o.Call) && wasSent(o) && period.isOwedBy(o.Node) {
 				finders[shard].AddRequest(run.Span{Start: o.Call, End: o.Call})
 				out[shard].anyAttempt = true
 			}
@@ -210,40 +241,6 @@ func writeGapsByShard(rec *record.Record, period run.Span) []WriteGapTracker {
 
 	for shard := range finders {
 		finders[shard].Finish(period.End)
-	}
-	return out
-}
-
-// faultFreeSpans returns the periods of the load in which no fault was active, and every node was up and not stalled.
-func faultFreeSpans(rec *record.Record, faults []run.Fault) []run.Span {
-	end := rec.LoadEnd()
-	busy := []run.Span{}
-	for _, f := range faults {
-		if f.End > 0 {
-			until := f.End
-			// A restart is over when its nodes are ready again, which unavailablePeriods accounts for.
-			_, restarts := f.Requested["restart_ns"]
-			if f.Healed != run.HealedYes && !restarts {
-				until = end // the fault may have lasted until the end
-			}
-			busy = append(busy, run.Span{Start: f.Start, End: until})
-		}
-	}
-	for _, stall := range rec.Interference().Only(interference.Nodes).Losses {
-		busy = append(busy, stall.Span)
-	}
-	busy = append(busy, unavailablePeriods(rec, end)...)
-	slices.SortFunc(busy, func(a, b run.Span) int { return cmp.Compare(a.Start, b.Start) })
-	var out []run.Span
-	at := int64(0)
-	for _, b := range busy {
-		if until := min(b.Start, end); until > at {
-			out = append(out, run.Span{Start: at, End: until})
-		}
-		at = max(at, b.End)
-	}
-	if at < end {
-		out = append(out, run.Span{Start: at, End: end})
 	}
 	return out
 }
@@ -331,48 +328,4 @@ func CountOpsOverlappingFaults(rec *record.Record, faults []run.Fault) {
 			f.Overlap = 1
 		}
 	}
-}
-
-// unavailablePeriods returns the periods up to end in which the store may stall without a fault: a node is down, an
-// action is running, or the membership is unknown. A removed node counts as down only until its removal.
-func unavailablePeriods(rec *record.Record, end int64) (busy []run.Span) {
-	since := map[string]int64{}
-	removed := map[string]bool{}
-	begin := func(key string, t int64) {
-		if _, already := since[key]; !already {
-			since[key] = t
-		}
-	}
-	finish := func(key string, t int64) {
-		if from, ok := since[key]; ok {
-			busy = append(busy, run.Span{Start: from, End: t})
-			delete(since, key)
-		}
-	}
-	for _, e := range rec.Index().SortedEvents {
-		switch {
-		case e.Type == run.NodeExited && !removed[e.Node]:
-			begin("down "+e.Node, e.T)
-		case e.Type == run.NodeReady:
-			finish("down "+e.Node, e.T)
-		case e.Type == run.ActionStarted:
-			begin("action "+e.Fix, e.T)
-		case e.Type == run.ActionEnded:
-			finish("action "+e.Fix, e.T)
-		case e.Type != run.MemberChanged:
-		case e.Kind == run.MemberJoining || e.Kind == run.MemberLeaving:
-			begin("member "+e.Node, e.T)
-			removed[e.Node] = false
-		default:
-			finish("member "+e.Node, e.T)
-			removed[e.Node] = e.Kind == run.MemberRemoved
-			if removed[e.Node] {
-				finish("down "+e.Node, e.T)
-			}
-		}
-	}
-	for _, t := range since {
-		busy = append(busy, run.Span{Start: t, End: end})
-	}
-	return slices.DeleteFunc(busy, func(s run.Span) bool { return s.Start >= end })
 }

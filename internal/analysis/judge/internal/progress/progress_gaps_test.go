@@ -15,14 +15,16 @@ import (
 	"brownout/internal/run"
 )
 
+const noWrite = "no write was acknowledged"
+
 // writeGapOf returns a tracker whose longest time without an acknowledged write is [start, end). A write was
 // acknowledged before that time.
-func writeGapOf(start, end int64, tried int) WriteGapTracker {
-	return WriteGapTracker{Longest: run.Progress{Start: start, End: end, Tried: tried}, AnyAck: true}
+func writeGapOf(start, end int64, tried int) GapTracker {
+	return GapTracker{Longest: run.Progress{Start: start, End: end, Tried: tried}, AnyAck: true}
 }
 
 // progressWithVerdict returns the tracker's longest gap, with the given verdict and message.
-func progressWithVerdict(gap WriteGapTracker, verdict, why string) run.Progress {
+func progressWithVerdict(gap GapTracker, verdict, why string) run.Progress {
 	p := gap.Longest
 	p.Verdict = verdict
 	p.Why = why
@@ -35,17 +37,17 @@ func hangMessage(noWrite, length, start string, tried int) string {
 }
 
 func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
-	type gaps = []WriteGapTracker
+	type gaps = []GapTracker
 	atThreshold := writeGapOf(10*s, 15*s, 3)
 	tooShort := writeGapOf(10*s, 15*s-1, 3)
 	tooFewWrites := writeGapOf(10*s, 15*s, 2)
 	equallyLong := writeGapOf(20*s, 25*s, 3)
 	longer := writeGapOf(30*s, 36*s, 4)
-	neverAcked := WriteGapTracker{Longest: run.Progress{Start: s, End: 2 * s, Tried: 1}}
+	neverAcked := GapTracker{Longest: run.Progress{Start: s, End: 2 * s, Tried: 1}}
 	hang := progressWithVerdict(atThreshold, findings.Hang, hangMessage("no write", "5s", "10s", 3))
 	for _, tt := range []struct {
 		name      string
-		wholeRun  WriteGapTracker
+		wholeRun  GapTracker
 		faultFree gaps
 		want      run.Progress
 	}{
@@ -68,7 +70,7 @@ func TestWriteGapIsHangOnlyIfLongAndFaultFree(t *testing.T) {
 		},
 	} {
 		judgetest.AssertEqual(t, tt.name,
-			ShardProgress(judgetest.RecordEndingAt(60*s), tt.wholeRun, tt.faultFree, "no write"), tt.want)
+			ShardProgress(judgetest.RecordEndingAt(60*s), tt.wholeRun, tt.faultFree, noWrite), tt.want)
 	}
 }
 
@@ -121,17 +123,16 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 		},
 		{
 			name: "the client crashed", ops: failures(string(history.ClientExited)),
-			want: progressWithVerdict(gap, findings.Unknown, "the client failed on most writes from 10s to 16s"),
+			want: progressWithVerdict(gap, findings.Unknown, "the client failed on most requests from 10s to 16s"),
 		},
 		{
-			name: "the store is full", ops: failures("no space left"),
-			want: progressWithVerdict(gap, findings.Stalled, "no write was acknowledged for 6s starting at 10s"),
+			name: "the store says that it is full", ops: failures("no space left"), want: hang,
 		},
 	} {
 		rec := judgetest.RecordEndingAt(60*s, tt.ops...)
 		rec.Testbed.Load = tt.load
 		rec.Testbed.HostPhases = judgetest.HostPhaseWithIntervals("recovery", tt.host)
-		judgetest.AssertEqual(t, tt.name, ShardProgress(rec, gap, []WriteGapTracker{gap}, "no write"), tt.want)
+		judgetest.AssertEqual(t, tt.name, ShardProgress(rec, gap, []GapTracker{gap}, noWrite), tt.want)
 	}
 }
 
@@ -139,15 +140,15 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 func TestHangIsReportedInPreferenceToALongerOutageCausedByTestbed(t *testing.T) {
 	rec := judgetest.RecordEndingAt(60 * s)
 	rec.Testbed.Load = &run.LoadData{Stalls: []run.Span{{Start: 0, End: 40 * s}}}
-	gaps := []WriteGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
+	gaps := []GapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
 	want := progressWithVerdict(gaps[1], findings.Unknown, "no write was acknowledged for 6s starting at 10s, "+
 		"but the load generator stalled for 40s at 0s; the margin to the limit is 1s")
 	want.Reason = run.TestbedLate
-	judgetest.AssertEqual(t, "all gaps are excused", ShardProgress(rec, gaps[1], gaps, "no write"), want)
+	judgetest.AssertEqual(t, "all gaps are excused", ShardProgress(rec, gaps[1], gaps, noWrite), want)
 
 	hang := writeGapOf(50*s, 55*s, 3)
 	judgetest.AssertEqual(t, "a shorter gap is not excused",
-		ShardProgress(rec, gaps[1], append(gaps, hang), "no write"),
+		ShardProgress(rec, gaps[1], append(gaps, hang), "no write was acknowledged"),
 		progressWithVerdict(hang, findings.Hang, hangMessage("no write", "5s", "50s", 3)))
 }
 
@@ -161,13 +162,13 @@ func TestDrainingABacklogIsNotAHang(t *testing.T) {
 	rec.Plan.Load.Timeout = time.Second
 	rec.Events = append(rec.Events, run.Event{T: s, Type: run.FaultFired})
 	gap := writeGapOf(10*s, 16*s, 6)
-	judgetest.AssertEqual(t, "the longest gap", ShardProgress(rec, gap, []WriteGapTracker{gap}, "no write"),
+	judgetest.AssertEqual(t, "the longest gap", ShardProgress(rec, gap, []GapTracker{gap}, "no write was acknowledged"),
 		progressWithVerdict(gap, findings.Stalled,
 			"no write was acknowledged from 10s to 16s, while a backlog drained"))
 
 	longer := writeGapOf(30*s, 40*s, 9)
 	judgetest.AssertEqual(t, "a longer gap during a fault",
-		ShardProgress(rec, longer, []WriteGapTracker{gap}, "no write"),
+		ShardProgress(rec, longer, []GapTracker{gap}, "no write was acknowledged"),
 		progressWithVerdict(longer, findings.Stalled, "no write was acknowledged for 10s starting at 30s"))
 }
 
@@ -262,17 +263,17 @@ func TestHangDetectionReportsTheShardWithTheWorstWriteOutage(t *testing.T) {
 // An outage lasts from the first unanswered write to the next acknowledgement.
 func TestWriteOutageLastsFromFirstUnansweredWriteToNextAcknowledgement(t *testing.T) {
 	type ops = []history.Op
-	gap := func(start, end int64, tried int, firstAck int64) WriteGapTracker {
-		return WriteGapTracker{
+	gap := func(start, end int64, tried int, firstAck int64) GapTracker {
+		return GapTracker{
 			Longest: run.Progress{Start: start, End: end, Tried: tried}, anyAttempt: true,
-			AnyAck: firstAck > 0, firstAck: firstAck,
+			AnyAck: firstAck > 0,
 		}
 	}
 	// The period is [100, 200).
 	for _, tt := range []struct {
 		name string
 		ops  ops
-		want WriteGapTracker
+		want GapTracker
 	}{
 		{
 			"two writes overlap",
@@ -291,11 +292,12 @@ func TestWriteOutageLastsFromFirstUnansweredWriteToNextAcknowledgement(t *testin
 			gap(120, 150, 1, 120),
 		},
 		{"acknowledged after the period", ops{judgetest.AckedPutOp(110, 250)}, gap(110, 200, 1, 0)},
-		{"called before the period", ops{judgetest.AckedPutOp(50, 150)}, WriteGapTracker{AnyAck: true, firstAck: 150}},
-		{"a read", ops{judgetest.OnTimeOp(history.Get, history.OK, 110, 120)}, WriteGapTracker{}},
+		{"called before the period", ops{judgetest.AckedPutOp(50, 150)}, GapTracker{AnyAck: true}},
+		{"a read", ops{judgetest.OnTimeOp(history.Get, history.OK, 110, 120)}, GapTracker{}},
 	} {
-		got := writeGapsByShard(judgetest.RecordEndingAt(s, tt.ops...), run.Span{Start: 100, End: 200})
-		judgetest.AssertEqual(t, tt.name, got, []WriteGapTracker{tt.want})
+		period := servicePeriod{Span: run.Span{Start: 100, End: 200}}
+		got := gapsByShard(judgetest.RecordEndingAt(s, tt.ops...), period, false)
+		judgetest.AssertEqual(t, tt.name, got, []GapTracker{tt.want})
 	}
 }
 
@@ -443,7 +445,8 @@ func TestWriteOutageIsMeasuredInALongHistory(t *testing.T) {
 	if len(rec.MeasuredOps.SplitTimes(0, 30*s)) == 0 {
 		t.Fatal("the history is too short to be split")
 	}
-	judgetest.AssertEqual(t, "longest gap", writeGapsByShard(rec, run.Span{Start: 0, End: 30 * s})[0].Longest,
+	period := servicePeriod{Span: run.Span{End: 30 * s}}
+	judgetest.AssertEqual(t, "longest gap", gapsByShard(rec, period, false)[0].Longest,
 		run.Progress{Start: s, End: 30 * s, Tried: 29000})
 }
 

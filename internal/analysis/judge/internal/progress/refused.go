@@ -2,122 +2,108 @@ package progress
 
 import (
 	"fmt"
-	"math/bits"
-	"regexp"
-	"sync"
+	"time"
 
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
 // minWritesForFailureRate is the minimum number of writes for which a failure rate is meaningful.
 const minWritesForFailureRate = 10
 
-// RefusedWritesWarning returns a warning if most writes failed, either over the whole run or from some time to its end.
-// Otherwise it returns "". The warning matters because such a store passes every check of its history.
+// maxAftermathGap is the longest time between a fault and a failed request that follows from it, or between two of
+// those.
+const maxAftermathGap = int64(time.Second)
+
+// isFailure reports whether the store got a request, and did not serve it.
+func isFailure(o *history.Op) bool {
+	return !o.Served() && !opstats.IsUnsent(o) && !o.DroppedByTool() && !o.ClientFailure().Certain()
+}
+
+// SettledSpans returns the periods in which no fault was active, and none was still making requests fail. Failures
+// follow from a fault while they continue without a pause, for at most the time of a failover.
+func SettledSpans(rec *record.Record, faults []run.Fault) (spans []run.Span) {
+	for _, span := range faultFreeSpans(rec, faults) {
+		if span.Start > 0 {
+			span.Start = endOfAftermath(rec, span.Start)
+		}
+		if span.Length() > 0 {
+			spans = append(spans, span)
+		}
+	}
+	return spans
+}
+
+func endOfAftermath(rec *record.Record, healedAt int64) int64 {
+	end := healedAt
+	limit := healedAt + failoverTime(rec)
+	for o := range rec.OpsDuring(healedAt, limit) {
+		if isFailure(o) && o.Call <= end+maxAftermathGap {
+			end = max(end, o.Return+1)
+		}
+	}
+	return min(end, limit)
+}
+
+// CountUnexplainedFailures returns the number of requests that failed within [SettledSpans], and the first one. It
+// counts those of the load, of its background clients and of the canaries.
+func CountUnexplainedFailures(rec *record.Record, faults []run.Fault) (count int, first history.Op) {
+	for _, span := range SettledSpans(rec, faults) {
+		if span.End < rec.LoadEnd() {
+			span.End -= record.FaultTimeSlackNanos // A fault is recorded only once it is in place.
+		} else {
+			span.End = record.AllTime.End
+		}
+
+		ofLoad := rec.OpsDuring(span.Start, span.End)
+		for o := range record.ConcatOps(ofLoad, rec.BackgroundOps.During(span.Start, span.End)) {
+			wasAbandoned := o.Phase != "" && o.Return >= rec.LoadEnd()
+			isWrongAnswer := o.MayBeAbsent() || o.MayBeCorrupt() // The judge weighs those as answers.
+			if !isFailure(o) || wasAbandoned || isWrongAnswer || !span.Contains(o.Call) || !span.Contains(o.Return) {
+				continue
+			}
+
+			count++
+			if count == 1 || o.Call < first.Call {
+				first = o.Clone()
+			}
+		}
+	}
+	return count, first
+}
+
+// RefusedWritesWarning returns a warning if most writes of the run failed, whatever the cause. Otherwise it returns "".
+// The warning matters because such a store passes every check of its history.
 func RefusedWritesWarning(rec *record.Record) string {
-	// A compare-and-swap that found a different value counts as a read.
-	isWrite := func(o *history.Op) bool {
-		return (o.Outcome != history.OK || record.IsAcknowledgedWrite(o)) && !o.Kind.IsRead() && !opstats.IsUnsent(o) &&
-			!o.ClientFailure().Certain() && !failedDuringRequestFault(rec, o)
-	}
-	// onset is the write at which the failures began. It is chosen so that, from this write on, failures outnumber
-	// successes by the largest margin.
-	var onset struct {
-		// index is the number of writes before the onset, and lead is their failures minus their successes.
-		index, lead int
-		call        int64
-	}
-	var recent uint // one bit for each recent write, set if the write failed
-	writes := 0
-	lead := 0
-	for o := range rec.OpsByCallTime() {
-		if !isWrite(o) {
-			continue
-		}
-		if lead <= onset.lead {
-			onset.index = writes
-			onset.lead = lead
-			onset.call = o.Call
-		}
-		writes++
-		lead--
-		recent = recent << 1
-		if o.Outcome != history.OK {
-			lead += 2
-			recent = recent | 1
-		}
-	}
-	recovered := writes >= minWritesForFailureRate &&
-		2*bits.OnesCount(recent%(1<<minWritesForFailureRate)) <= minWritesForFailureRate
-	when := "of the run"
-	skip := 0
-	switch {
-	case !recovered && lead-onset.lead >= minWritesForFailureRate && onset.index > 0:
-		when = "from " + quantity.TimeOffset(onset.call) + " to the end of the load"
-		skip = onset.index
-	case lead <= 0 || writes < minWritesForFailureRate:
-		return ""
-	}
-	writes -= skip
 	var tally record.ErrorTally
-	failed := 0
-	for o := range rec.OpsByCallTime() {
-		if !isWrite(o) {
-			continue
-		}
-		skip--
-		if skip < 0 && o.Outcome != history.OK {
+	var failed, writes int
+	for o := range rec.MeasuredOps.All() {
+		switch {
+		case record.IsAcknowledgedWrite(o):
+			writes++
+		case !o.Kind.IsRead() && isFailure(o) && !failedDuringRequestFault(rec, o):
+			writes++
 			failed++
 			tally.Add(o)
 		}
 	}
+	if writes < minWritesForFailureRate || 2*failed <= writes {
+		return ""
+	}
 
-	// Only the error says whether the store refused the writes. Some may have timed out, or were never sent.
+	// Only the error says whether the store refused the writes. Some may have timed out.
 	errorText := ""
 	if errs := tally.MostCommon(); len(errs) > 0 {
 		errorText = fmt.Sprintf(": %.200s", run.FirstLine(errs[0].Text))
 	}
-	return fmt.Sprintf("%d of the %d writes (%d %%) %s were not acknowledged%s",
-		failed, writes, 100*failed/writes, when, errorText)
+	return fmt.Sprintf("%d of the %d writes (%d %%) of the run were not acknowledged%s",
+		failed, writes, 100*failed/writes, errorText)
 }
 
 // failedDuringRequestFault reports whether a fault on requests may have failed an operation that the store never saw.
 func failedDuringRequestFault(rec *record.Record, o *history.Op) bool {
-	return o.Outcome != history.OK &&
-		rec.IsFaultActive("", run.Span{Start: o.Call, End: o.Return}, plan.AltersRequests)
-}
-
-// storeFullPattern matches the error messages with which stores report that they are out of space or memory.
-var storeFullPattern = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)\bOOM\b|maxmemory|quota|no space|is full|insufficient (storage|resources)` +
-		`|(space|bytes|messages|limits?) exceeded`)
-})
-
-// storeRanOutOfSpace reports whether writes stopped because the load filled the store: the store had accepted writes
-// since the last fault, and then replied that it is full. A store that enforces its limit does not count as hung.
-func storeRanOutOfSpace(rec *record.Record, s WriteGapTracker) bool {
-	p := s.Longest
-	if !s.AnyAck || s.firstAck > p.Start {
-		return false
-	}
-	fullErrors := 0
-	text := ""
-	matches := false
-	for o := range rec.OpsDuring(p.Start, p.End) {
-		if o.Kind.IsRead() || o.Call < p.Start || o.Call >= p.End {
-			continue
-		}
-		if o.Error != text {
-			text, matches = o.Error, storeFullPattern().MatchString(o.Error)
-		}
-		if matches {
-			fullErrors++
-		}
-	}
-	return fullErrors > p.Tried/2
+	return rec.IsFaultActive("", run.Span{Start: o.Call, End: o.Return}, plan.AltersRequests)
 }

@@ -35,7 +35,7 @@ func opsFromPattern(pattern string) (ops []history.Op) {
 	return ops
 }
 
-func TestWarnsIfMostWritesFailedOverallOrUntilTheEnd(t *testing.T) {
+func TestWarnsIfMostWritesFailed(t *testing.T) {
 	n := strings.Repeat
 	const allTen = "10 of the 10 writes (100 %) "
 	for _, tt := range []struct{ name, pattern, want string }{
@@ -47,17 +47,6 @@ func TestWarnsIfMostWritesFailedOverallOrUntilTheEnd(t *testing.T) {
 		{
 			"writes time out", n("t", 10),
 			"10 of the 10 writes (100 %) of the run were not acknowledged: timeout",
-		},
-		{"the last ten fail", n(".", 20) + n("x", 10), allTen + "from 20s to the end of the load were not acknowledged: read-only"},
-		{"the last nine fail", n(".", 20) + n("x", 9), ""},
-		{
-			"an isolated failure is not the onset", n(".", 18) + "t." + n("x", 10),
-			allTen + "from 20s to the end of the load were not acknowledged: read-only",
-		},
-		{"half of the last ten succeed again", n(".", 20) + n("x", 15) + n(".", 5), ""},
-		{
-			"fewer of the last ten succeed again", n(".", 20) + n("x", 16) + n(".", 4),
-			"16 of the 20 writes (80 %) from 20s to the end of the load were not acknowledged: read-only",
 		},
 	} {
 		judgetest.AssertEqual(t, tt.name,
@@ -83,29 +72,48 @@ func TestWritesThatFailDuringARequestFaultAreNotTheStoresRefusals(t *testing.T) 
 	}
 }
 
-// The store must have accepted a write, and then refused most writes for lack of space.
-func TestFullStoreIsDetectedFromRefusedWrites(t *testing.T) {
-	// The gap has the four operations from 1 s to 4 s.
+func TestOnlyTheErrorOfALimitInTheScenarioExplainsAGap(t *testing.T) {
+	const oom = "OOM command not allowed when used memory > 'maxmemory'."
+	inConfig := plan.Target{Nodes: 1, Config: map[string]string{"conf": "maxmemory 1mb"}}
+	inCommand := plan.Target{Nodes: 1, Program: &plan.Program{Command: []string{"redis-server", "--maxmemory", "1mb"}}}
+
 	for _, tt := range []struct {
-		name, pattern string
-		anyAck        bool
-		firstAck      int64
-		want          bool
+		name    string
+		target  plan.Target
+		pattern string // the gap has the four operations from 1 s to 4 s
+		reply   string // of F and R
+		want    bool
 	}{
-		{"most writes", ".FFxF", true, 0, true},
-		{"half of the writes", ".FFxx", true, 0, false},
-		{"reads do not count", ".FFRR", true, 0, false},
-		{"a write at the end does not count", ".FFxxF", true, 0, false},
-		{"a write before the gap does not count", "FFFxx", true, 0, false},
-		{"no write was ever accepted", "xFFFF", false, 0, false},
-		{"a write was accepted as the gap began", ".FFFF", true, s, true},
-		{"a write was accepted only after the gap", "xFFFF.", true, 5 * s, false},
+		{"most writes", inConfig, ".FFxF", oom, true},
+		{"a limit in the command", inCommand, ".FFFF", oom, true},
+		{"half of the writes", inConfig, ".FFxx", oom, false},
+		{"reads do not count", inConfig, ".FFRR", oom, false},
+		{"other words", inConfig, ".FFFF", "no space left on device", false},
+		{"no limit", plan.Target{Nodes: 1}, ".FFFF", oom, false},
 	} {
 		ops := opsFromPattern(tt.pattern)
-		ops[0].Return = s
-		gap := writeGapOf(s, 5*s, 4)
-		gap.AnyAck = tt.anyAck
-		gap.firstAck = tt.firstAck
-		judgetest.AssertEqual(t, tt.name, storeRanOutOfSpace(judgetest.RecordEndingAt(60*s, ops...), gap), tt.want)
+		for i := range ops {
+			ops[i].Error = strings.Replace(ops[i].Error, "no space", tt.reply, 1)
+		}
+
+		rec := judgetest.RecordEndingAt(60*s, ops...)
+		rec.Plan.Target = tt.target
+		judgetest.AssertEqual(t, tt.name, wasAtLimit(rec, run.Progress{Start: s, End: 5 * s, Tried: 4}), tt.want)
+	}
+}
+
+func TestFailuresCountUnlessAFaultOrItsAftermathExplainsThem(t *testing.T) {
+	fault := run.Fault{Start: 2 * s, End: 4 * s, Healed: run.HealedYes}
+	for pattern, want := range map[string]int{
+		"..xx........":  0,
+		"x.xx........":  1,
+		"..xxxxx.....":  0,
+		"..xx...rx...":  2,
+		"..xxxxxxxxxxx": 4, // no longer than a failover
+		"cue.....cue.":  0,
+	} {
+		rec := judgetest.RecordEndingAt(60*s, opsFromPattern(pattern)...)
+		count, _ := CountUnexplainedFailures(rec, []run.Fault{fault})
+		judgetest.AssertEqual(t, pattern, count, want)
 	}
 }

@@ -17,7 +17,7 @@ func TestQueueModelSeesOnlyTimedRequests(t *testing.T) {
 		BackgroundOps: history.NewTable([]history.Op{
 			inBackground(history.BackgroundIDBase),
 			inBackground(history.AuditIDBase),
-			inBackground(history.NewLeaderIDBase),
+			inBackground(history.LeaderReadIDBase),
 			inBackground(history.CanaryIDBase),
 		}),
 	}

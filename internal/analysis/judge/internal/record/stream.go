@@ -23,7 +23,6 @@ var AllTime = run.Span{Start: math.MinInt64, End: math.MaxInt64}
 // A HistorySummary holds facts about the whole history, collected while it is read.
 type HistorySummary struct {
 	NumOps         int        // number of operations in all phases
-	AnyReadOK      bool       // at least one read succeeded, in any phase
 	Unsorted       bool       // the measured operations are not sorted by call time
 	lastCall       int64      // call time of the most recently read measured operation
 	AnyUnsent      bool       // some measured operations were never sent
@@ -36,10 +35,25 @@ type HistorySummary struct {
 	FirstFinalReadAt  int64 // when the first final read succeeded; 0 if none did
 
 	AuditReads []run.Span // of a closed loop, whose clients send no timed request meanwhile
+
+	SetAside       SetAside
+	uncheckedLines []int // the lines of the history that the checker did not get
+}
+
+// LineOfChecked returns the line of the history that has the operation with this index among those of the checker.
+func (h *HistorySummary) LineOfChecked(index int) int {
+	line := index + 1
+	for _, skipped := range h.uncheckedLines {
+		if skipped <= line {
+			line++
+		}
+	}
+	return line
 }
 
 // ReadHistory parses the history file in a single pass.
 func (rec *Record) ReadHistory() error {
+	rec.History.SetAside = rec.NewSetAside()
 	_, err := history.Scan(rec.Fsys, rec.AddOp, run.HistoryFile, run.SpoolFile)
 	return err
 }
@@ -47,23 +61,29 @@ func (rec *Record) ReadHistory() error {
 func (rec *Record) AddOp(o *history.Op) {
 	h := &rec.History
 	h.NumOps++
+	checked := h.SetAside.ForChecker(o)
+	if checked == nil {
+		h.uncheckedLines = append(h.uncheckedLines, h.NumOps)
+		return
+	}
+
 	h.ClientCrashes.add(o)
 	h.UnfamiliarReplies.add(o)
 	if o.Phase == history.Final && o.Outcome == history.OK {
 		h.FirstFinalReadAt = min(cmp.Or(h.FirstFinalReadAt, o.Return), o.Return)
 	}
-	h.AnyReadOK = h.AnyReadOK || (o.Outcome == history.OK && o.Kind.IsRead())
 	if h.UnknownKindErr == nil && !rec.WorkloadHasOpKind(o.Kind) {
 		h.UnknownKindErr = &history.LineError{
 			Line: h.NumOps, Err: fmt.Errorf("workload %s has no operation %q", rec.WorkloadName(), o.Kind),
 		}
 	}
-	rec.Checker.Add(o)
+	rec.Checker.Add(checked)
 	if rec.wasCrowdedOut(o) {
 		return
 	}
 
-	if isAuditRead := o.Phase == history.Audit && o.ID < history.NewLeaderIDBase; isAuditRead && rec.Plan.Load.Closed {
+	isAuditRead := o.Phase == history.Audit && o.ID < history.LeaderReadIDBase
+	if isAuditRead && rec.Plan.Load.Closed {
 		h.AuditReads = append(h.AuditReads, run.Span{Start: o.Call, End: o.Return})
 	}
 	if o.Phase == "" {
@@ -85,12 +105,6 @@ func (rec *Record) ExtraRequests() *run.ExtraRequests {
 		return nil
 	}
 	return rec.Testbed.Load.Extra
-}
-
-// wasCrowdedOut reports whether a full store refused a write of the load because of the canaries.
-func (rec *Record) wasCrowdedOut(o *history.Op) bool {
-	extra := rec.ExtraRequests()
-	return o.Outcome != history.OK && extra != nil && slices.Contains(extra.CrowdedOut, o.ID)
 }
 
 // IsBackgroundKind reports whether operations of a kind run in the background instead of being scheduled by the load.

@@ -13,9 +13,9 @@ import (
 
 func TestLoadingAHistoryRecordsCountsErrorsAndWhetherItIsSorted(t *testing.T) {
 	type summary struct {
-		measured, background, errors   int
-		anyReadOK, unsorted, anyUnsent bool
-		firstFinalReadAt               int64
+		measured, background, errors int
+		unsorted, anyUnsent          bool
+		firstFinalReadAt             int64
 	}
 	read := func(phase string, outcome history.Outcome, returned int64) history.Op {
 		return history.Op{Kind: history.Get, Phase: phase, Outcome: outcome, Return: returned}
@@ -29,18 +29,18 @@ func TestLoadingAHistoryRecordsCountsErrorsAndWhetherItIsSorted(t *testing.T) {
 	}{
 		{"puts in order", []history.Op{put(1), put(2), put(2)}, summary{measured: 3}},
 		{"one put out of order", []history.Op{put(2), put(1), put(3)}, summary{measured: 3, unsorted: true}},
-		{"a successful read", []history.Op{read("", history.OK, 1), put(2)}, summary{measured: 2, anyReadOK: true}},
+		{"a successful read", []history.Op{read("", history.OK, 1), put(2)}, summary{measured: 2}},
 		{"an unsent put", []history.Op{unsent, put(2)}, summary{measured: 2, errors: 1, anyUnsent: true}},
 		{
 			"a background read",
 			[]history.Op{read(history.Background, history.OK, 1)},
-			summary{background: 1, anyReadOK: true},
+			summary{background: 1},
 		},
 		{"a failed final read", []history.Op{read(history.Final, history.Fail, 5)}, summary{}},
 		{
 			"final reads that return out of order",
 			[]history.Op{read(history.Final, history.OK, 7), read(history.Final, history.OK, 6)},
-			summary{anyReadOK: true, firstFinalReadAt: 6},
+			summary{firstFinalReadAt: 6},
 		},
 	} {
 		rec := judgetest.NewSmallRecord(t)
@@ -51,7 +51,7 @@ func TestLoadingAHistoryRecordsCountsErrorsAndWhetherItIsSorted(t *testing.T) {
 		h := rec.History
 		judgetest.AssertEqual(t, tt.name, summary{
 			rec.MeasuredOps.Len(), rec.BackgroundOps.Len(), len(h.Errors.MostCommon()),
-			h.AnyReadOK, h.Unsorted, h.AnyUnsent, h.FirstFinalReadAt,
+			h.Unsorted, h.AnyUnsent, h.FirstFinalReadAt,
 		}, tt.want)
 	}
 }

@@ -19,7 +19,6 @@ type TestbedEvents struct {
 	CatchUp      *run.CatchUpData // nil if the run did not wait for the replicas
 	Checklist    run.Checklist
 	ReplicaReads *run.ReplicaReadsData // nil if the replicas were not read one by one
-	KeyDrops     *run.KeyDropsData     // nil unless the store was found to drop unused keys
 	Load         *run.LoadData         // nil if the load generator did not report
 	Overhead     *run.Overhead
 	Calls        []run.Call       // nil unless the plan records calls
@@ -85,8 +84,6 @@ func ParseTestbedEvents(events []run.Event) (t TestbedEvents, err error) {
 			t.Checklist, err = run.Unpack[run.Checklist](e)
 		case run.ReplicasRead:
 			t.ReplicaReads, err = unpackEventData[run.ReplicaReadsData](e)
-		case run.KeysDropped:
-			t.KeyDrops, err = unpackEventData[run.KeyDropsData](e)
 		case run.LoadEnded:
 			t.Load, err = unpackEventData[run.LoadData](e)
 		case run.ToolReport:

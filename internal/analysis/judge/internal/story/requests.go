@@ -3,7 +3,6 @@ package story
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/analysis/judge/internal/record"
@@ -22,32 +21,10 @@ const (
 func scanHistory(rec *record.Record, isWanted func(*history.Op) bool, keep func(history.Op)) {
 	// The judge has read the history before, and has reported any error.
 	_, _ = history.Scan(rec.Fsys, func(o *history.Op) {
-		if isWanted(o) {
-			keep(copyOp(o))
+		if o.Phase != history.Unchecked && isWanted(o) {
+			keep(o.Clone())
 		}
 	}, run.HistoryFile, run.SpoolFile)
-}
-
-// copyOp copies an operation whose strings the scanner will reuse. It leaves out the workload's payload.
-func copyOp(borrowed *history.Op) history.Op {
-	o := *borrowed
-	o.Data = history.Op{}.Data
-	o.Kind = history.Kind(strings.Clone(string(o.Kind)))
-	o.Outcome = history.Outcome(strings.Clone(string(o.Outcome)))
-	for _, text := range []*string{&o.Key, &o.Node, &o.Phase, &o.Error} {
-		*text = strings.Clone(*text)
-	}
-
-	for _, value := range []**string{&o.Value, &o.Expect, &o.Result} {
-		if *value != nil {
-			*value = new(strings.Clone(**value))
-		}
-	}
-	if o.Resent != nil {
-		o.Resent = new(*o.Resent)
-		o.Resent.FirstError = strings.Clone(o.Resent.FirstError)
-	}
-	return o
 }
 
 func readOps(rec *record.Record, ids []int64) map[int64]history.Op {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -234,9 +235,15 @@ func failureSteps(rec *record.Record, res *run.Result) (steps []run.StoryStep) {
 	}
 
 	stall := res.Progress
-	isFailedStall := stall.Verdict == "hang" || (stall.Verdict == "stalled" && res.Reason == run.NotRecovered)
+	lastsToTheEnd := stall.End >= rec.LoadEnd() && stall.Tried >= progress.MinHangAttempts
+	isFailedStall := stall.Verdict == "hang" ||
+		((stall.Verdict == "stalled" || lastsToTheEnd) && res.Reason == run.NotRecovered)
 	if isFailedStall {
-		text := fmt.Sprintf("no write is acknowledged for %s, of %d sent", quantity.Time(stall.End-stall.Start), stall.Tried)
+		lack := "no write is acknowledged"
+		if stall.OfReads {
+			lack = "no read is answered"
+		}
+		text := fmt.Sprintf("%s for %s, of %d sent", lack, quantity.Time(stall.End-stall.Start), stall.Tried)
 		steps = append(steps, textEvidence(stall.Start, "", text))
 	}
 	return steps
