@@ -130,6 +130,12 @@ func (p *failoverPlanner) nextPlan() Plan {
 	main := len(faults)
 	at := max(search.LatestEnd(faults), backgroundLeadTime)
 
+	// The others must serve while a follower is cut off, which a run can show only without a slow fault.
+	var slowFrom time.Duration
+	if main > 0 && faults[0].For >= longLag {
+		slowFrom = faults[0].End() - backgroundLeadTime
+	}
+
 	for range 2 + p.IntN(maxOutagesPerPlan-1) {
 		outage := p.newFault(p.outages.deal(p.sampler), roleLeader, at, p.outageLength)
 		faults = append(faults, outage)
@@ -139,7 +145,7 @@ func (p *failoverPlanner) nextPlan() Plan {
 	if endsInCrash := p.IntN(2) == 0; endsInCrash {
 		faults = append(faults, p.crash(roleAll, at)...)
 	}
-	return Plan{Cell: failoverCell, Main: main, Faults: p.withBackground(faults)}
+	return Plan{Cell: failoverCell, Main: main, Faults: p.withBackground(faults, slowFrom)}
 }
 
 // opening returns the faults before the first outage. The plans take turns with a node that lags a little, one that
@@ -182,7 +188,7 @@ func (p *failoverPlanner) crash(nodes string, at time.Duration) []search.Fault {
 }
 
 // withBackground adds a slow fault that lasts until the store has had time for an election after the last fault.
-func (p *failoverPlanner) withBackground(faults []search.Fault) []search.Fault {
+func (p *failoverPlanner) withBackground(faults []search.Fault, from time.Duration) []search.Fault {
 	template := p.backgrounds.deal(p.sampler)
 	if template.kind == "" {
 		return faults
@@ -192,5 +198,5 @@ func (p *failoverPlanner) withBackground(faults []search.Fault) []search.Fault {
 	if faults[len(faults)-1].For < p.outageLength {
 		end += p.outageLength
 	}
-	return append(faults, p.newFault(template, roleAll, 0, end))
+	return append(faults, p.newFault(template, roleAll, from, end-from))
 }

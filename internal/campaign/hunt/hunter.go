@@ -269,6 +269,10 @@ func (h *Hunter) recordOutcome(s Session, r search.Round, o search.RunResult, f 
 		h.AddInconclusiveRun(&h.Report.Findings, r, o.Outcome)
 		return nil
 	}
+
+	for i := range f.Cases {
+		f.Cases[i].NeedsFailover = o.WasFollowerAway
+	}
 	return h.QueueFailure(&h.Report.Findings, f)
 }
 

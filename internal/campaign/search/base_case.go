@@ -16,6 +16,7 @@ func NewBaseCase(p *plan.Plan, recovery time.Duration) Case {
 		Load:    p.Load.Source(),
 		Recover: cmp.Or(recovery, DefaultRecoveryTimeout(p.Target.Kind)),
 	}
+	c.UsersRecover = c.Recover
 	if c.Load.Scheduled {
 		c.Rate = int(p.Load.Rate)
 	}

@@ -32,6 +32,10 @@ type Case struct {
 	After    time.Duration `json:"after_ns"`         // duration of the load after the last fault
 	// how long the store may take to recover after each plan; at least [MinRecoveryTimeout] is used
 	Recover time.Duration `json:"recover_ns"`
+	// UsersRecover is Recover before a search has added the time that its longer plans need.
+	UsersRecover time.Duration `json:"users_recover_ns,omitempty"`
+	// NeedsFailover is the timeline's key, with which an ordinary run also requires service while a follower is away.
+	NeedsFailover bool `json:"needs_failover,omitempty"`
 }
 
 // The expectations of a key-value workload.
@@ -82,7 +86,11 @@ func (c Case) QuietPeriod() time.Duration { return c.recoveryTimeout() + NodeChe
 // Limits returns the recovery timeout and the longest allowed stall for a run of the case.
 func (c Case) Limits() *plan.Search {
 	longestPlan := max(2*MaxFaultLength, c.longestChain())
-	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: longestPlan + c.QuietPeriod()}
+	return &plan.Search{
+		Recover:         c.recoveryTimeout(),
+		MaxStall:        longestPlan + c.QuietPeriod(),
+		WithoutFollower: max(cmp.Or(c.UsersRecover, c.Recover), MinRecoveryTimeout),
+	}
 }
 
 // longestChain returns the longest period whose faults follow each other too closely for an election between them.
@@ -148,6 +156,9 @@ func (c Case) wasWipedInTime(events []run.Event) bool {
 // timeline returns the case's timeline as a YAML flow mapping.
 func (c Case) Timeline() string {
 	lists := ""
+	if c.NeedsFailover {
+		lists = "needs_failover: true, "
+	}
 	for name, entries := range c.timelineLists() {
 		lists += fmt.Sprintf("%s: [%s], ", name, strings.Join(entries, ", "))
 	}

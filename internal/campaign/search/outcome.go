@@ -41,6 +41,9 @@ type Outcome struct {
 
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
+	// WasFollowerAway is set if the store stalled while only one follower was away.
+	WasFollowerAway bool
+
 	// Excused is set if the store did not recover, but a busy host may be the cause. The outcome is then unknown.
 	Excused  bool
 	LostFrom int64 // when the first lost write was acknowledged, in ns of run time; 0 if no lost write is known
@@ -88,6 +91,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
 	}
 	o := Outcome{Kind: findingKindOf(res.Reason), Why: res.Why, At: AtEnd, Story: res.Story}
+	o.WasFollowerAway = res.Progress.FollowerAway != ""
 	if res.Guarantee != nil {
 		o.Guarantee = *res.Guarantee
 	}

@@ -36,8 +36,8 @@ func ReadForResume[T any](dir string, want shard.Identity, read func(string) (T,
 // runDirPattern matches the directories of a search's runs and reproductions.
 var runDirPattern = regexp.MustCompile(`^(run|failovers|races|calls|graphs|code|try)-\d+$`)
 
-// judgeUnfinishedRuns judges the runs that a killed search left behind. A run with a violation becomes a pending
-// failure, and the other runs are removed.
+// judgeUnfinishedRuns judges the runs that a killed search left behind. A run with a violation, a crash or a hang
+// becomes a pending failure, and the other runs are removed.
 func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 	entries, _ := os.ReadDir(l.Dir) // Ignore the error. If the directory is unusable, the first run reports that.
 	for _, e := range entries {
@@ -53,7 +53,7 @@ func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil || res.Verdict != run.Violation:
+		case err != nil || !hasFinding(res):
 			// An error means that the run recorded nothing that can be judged.
 			err = os.RemoveAll(dir)
 		case i < 0:
@@ -67,6 +67,12 @@ func (l *Lab) judgeUnfinishedRuns(ctx context.Context, all *Findings) error {
 	}
 	all.Started = nil
 	return nil
+}
+
+// hasFinding reports whether a run that was cut short shows a defect. Its recovery may have been cut short too.
+func hasFinding(res run.Result) bool {
+	defects := []run.Reason{run.NodeEnded, run.MemoryExceeded, run.DataRace, run.Hang}
+	return res.Verdict == run.Violation || (res.Verdict == run.Fail && slices.Contains(defects, res.Reason))
 }
 
 // keepViolation records the violation of a run that was killed. It first renames the run's directory, so that the next
