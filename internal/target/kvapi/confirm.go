@@ -58,7 +58,7 @@ func (c *caller) confirm(ctx context.Context, to destination, s step, suspect re
 	again := c.send(ctx, to, step{name: stepGet, key: s.key, wantsVersion: s.wantsVersion})
 	isRepeated := again.isRead() && again.class == suspect.class && again.value == suspect.value
 	switch {
-	case again.class == classAbsent, s.name == stepGet && (isRepeated || mayBeCutShort || !suspect.isRead()):
+	case again.class == classAbsent, s.name == stepGet && isRepeated:
 		return again
 	case s.name == stepGet:
 		return asUnconfirmed(suspect)

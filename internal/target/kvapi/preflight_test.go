@@ -116,6 +116,10 @@ func TestOnlyAFamiliarReplyOfAServingNodeCounts(t *testing.T) {
 		time.Sleep(2 * maxServingGap)
 		replies(1, 404, "")(s)
 	}
+	cutsOneValue := func(s *fakeStore) {
+		s.quirks = "no-length"
+		replies(1, 200, "v")(s)
+	}
 	lagsReadOnly := func(s *fakeStore) {
 		delete(s.objects, "k1")
 		s.override = func(req *http.Request) reply { return map[string]reply{"PUT": {status: 503}}[req.Method] }
@@ -139,6 +143,7 @@ func TestOnlyAFamiliarReplyOfAServingNodeCounts(t *testing.T) {
 		{"starting, with no body", replies(always, 200, ""), get, false, "fail may be corrupt"},
 		{"has just started", startsAfterOneReply, get, false, "fail may be absent"},
 		{"hides a key once", replies(1, 404, ""), get, false, "ok"},
+		{"cuts a value once, as a crash would", cutsOneValue, get, false, "fail may be corrupt"},
 		{"lost everything", func(s *fakeStore) { clear(s.objects) }, get, true, "ok"},
 		{"stale follower", lagsReadOnly, get, false, "ok"},
 		{"stale follower at the end", lagsReadOnly, get, true, "fail may be absent"},

@@ -112,6 +112,10 @@ func (s *fakeStore) serve(conn net.Conn) {
 		} else if r.status == 0 {
 			r = s.write(req, key, string(body))
 		}
+		if s.has("no-length") {
+			fmt.Fprintf(conn, "HTTP/1.0 %d X\r\n\r\n%s", r.status, r.body)
+			return
+		}
 		fmt.Fprintf(conn, "HTTP/1.1 %d X\r\nETag: %s\r\nContent-Length: %d\r\n\r\n%s", r.status, r.etag, len(r.body), r.body)
 	}
 }
