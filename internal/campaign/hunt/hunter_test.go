@@ -350,3 +350,21 @@ func TestReproductionOfAnOutageIncludesFaultsInjectedAfterItBegan(t *testing.T) 
 		t.Errorf("the reproduction has %v, want both faults of the first plan", got)
 	}
 }
+
+func TestReproductionOfAStallWithoutAFollowerClaimsServiceToo(t *testing.T) {
+	for _, wasFollowerAway := range []bool{false, true} {
+		h := &Hunter{Lab: search.Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
+		h.Start(0)
+		s := NewSession(search.Case{}, []Plan{{Faults: []search.Fault{{Kind: "process.kill"}}}})
+
+		outcome := search.Outcome{Excused: true, At: int64(warmupTime) + 1, WasFollowerAway: wasFollowerAway}
+		if err := h.recordRun(s, search.Round{}, search.RunResult{Outcome: outcome}); err != nil {
+			t.Fatal(err)
+		}
+
+		timeline := h.Report.Pending[0].Cases[0].Timeline()
+		if strings.Contains(timeline, "needs_failover: true") != wasFollowerAway {
+			t.Errorf("a follower was away: %t, but the timeline is %s", wasFollowerAway, timeline)
+		}
+	}
+}
