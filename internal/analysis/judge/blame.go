@@ -47,7 +47,7 @@ func readStoreAndNodeFailures(rec *record.Record, fsys fs.FS) {
 }
 
 // confirmStoreFailure adds the nodes of the recorded store failure to rec.FailedNodes. A store that refuses writes at a
-// limit of the scenario has not failed, and [judgement.observeRefusals] shows its refusals.
+// limit of the scenario has not failed, and [judgement.observeSizeLimit] shows its refusals.
 func confirmStoreFailure(rec *record.Record) {
 	f := rec.Testbed.StoreFailure
 	if f == nil || (f.Stage == run.StageWrites && progress.ReachedLimit(rec, f.RequestError) != "") {

@@ -43,6 +43,7 @@ func (j *judgement) weighObservations() {
 		j.observeMissingCanaries(),
 		j.observeIgnoredCanary(),
 		j.observeRefusals(),
+		j.observeSizeLimit(),
 	})
 
 	for _, o := range all {
@@ -177,12 +178,17 @@ func (j *judgement) observeRefusals() observation {
 	o := observation{check: run.ProgressCheck, count: count}
 	o.what = fmt.Sprintf("%s failed while no fault was active, first at %s: %.200s",
 		quantity.Plural(count, "request"), quantity.TimeOffset(first.Call), run.FirstLine(first.Error))
-	if limit := progress.ReachedLimit(j.rec, first.Error); limit != "" {
-		o.what += "; the scenario sets " + limit
-	} else if !slices.ContainsFunc(j.rec.Expectations, countsErrors) {
+	if !slices.ContainsFunc(j.rec.Expectations, countsErrors) {
 		o.howToFail = "to fail on that, expect errors in run = 0"
 	}
 	return o
+}
+
+// observeSizeLimit returns the refusals of a store that has reached a limit of the scenario.
+func (j *judgement) observeSizeLimit() observation {
+	count, setting := progress.CountRefusalsAtLimit(j.rec)
+	what := fmt.Sprintf("%s refused at the scenario's %s", quantity.Plural(count, "request"), setting)
+	return observation{check: run.ProgressCheck, count: count, what: what}
 }
 
 // claimsDurability reports whether a guarantee or an expectation says that the store keeps every key.

@@ -106,6 +106,33 @@ func TestCacheIsNotAccusedOfKeysThatTheCanariesMayHaveDisplaced(t *testing.T) {
 	}
 }
 
+func TestEachCanaryExplainsOneDisplacedKey(t *testing.T) {
+	for canaries, want := range map[string]run.Verdict{"x": run.Violation, "xx": run.Inconclusive} {
+		r := newProgramRun("none")
+		for _, key := range []string{"k8", "k9"} {
+			r.addOp(history.Op{Key: key, Kind: history.Put, Value: new("v" + key), Outcome: history.OK}, s)
+			r.addOp(history.Op{Key: key, Kind: history.Get, Outcome: history.OK, Phase: history.Final}, 12600*ms)
+		}
+		r.addCanaries(canaries)
+
+		if res := mustJudge(t, r.files(t)); res.Verdict != want {
+			t.Errorf("%d canaries: %s: %s", len(canaries), res.Verdict, res.Why)
+		}
+	}
+}
+
+func TestRefusalsAtASizeLimitAreCountedEvenDuringAFault(t *testing.T) {
+	r := newProgramRun("always")
+	r.plan.Target.Program.Command = []string{"--maxmemory"}
+	refusal := history.Op{Key: "k9", Kind: history.Put, Value: new("v0"), Error: "OOM command not allowed"}
+	refusal.Outcome = history.Fail
+	r.addOp(refusal, r.event(run.FaultFired).T+s)
+
+	if got, want := outcomeOf(t, r), "pass, 1 against progress"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
 func TestUnconfirmedAbsenceCountsOnceItsNodeHasStarted(t *testing.T) {
 	restart := func(r *fakeRun) {
 		r.addEvent(run.Event{T: 6 * s, Type: run.NodeStarted, Node: "n3"})

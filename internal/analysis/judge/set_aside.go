@@ -74,7 +74,7 @@ func checkAgain(
 }
 
 // findDisplacedKeys returns a finding if the violations of a cache consist of absent keys, which it may have evicted to
-// make room for the canaries. A node's exit is the likelier cause.
+// make room for the canaries. Each canary explains one key, and a node's exit is the likelier cause.
 func (j *judgement) findDisplacedKeys() findings.Finding {
 	keyValue, isKeyValue := j.rec.Checker.(checkers.RegisterChecker)
 	if !isKeyValue || !j.setAside.isCache() || j.res.Consistency.Verdict != string(checker.Illegal) ||
@@ -87,7 +87,9 @@ func (j *judgement) findDisplacedKeys() findings.Finding {
 	}
 	hasOtherCause := func(c checker.Conflict) bool { return !slices.ContainsFunc(c.Core, foundAbsent) }
 	hasExited := func(node string) bool { return exitedUnderLoad(j.rec, node) }
-	if slices.ContainsFunc(keyValue.Consistency().Conflicts, hasOtherCause) ||
+	canaries := j.setAside.droppedCanaries
+	if canaries.MissingOfLoad > canaries.Written ||
+		slices.ContainsFunc(keyValue.Consistency().Conflicts, hasOtherCause) ||
 		slices.ContainsFunc(j.rec.Nodes.Names(), hasExited) {
 		return findings.Finding{}
 	}

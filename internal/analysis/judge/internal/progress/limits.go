@@ -48,6 +48,29 @@ func mentionsSetting(target plan.Target, setting string) bool {
 	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, setting) })
 }
 
+// CountRefusalsAtLimit returns the number of requests that the store refused at a limit of the scenario, and the name
+// of that limit.
+func CountRefusalsAtLimit(rec *record.Record) (count int, setting string) {
+	isSet := func(limit sizeLimit) bool { return mentionsSetting(rec.Plan.Target, limit.setting) }
+	if !slices.ContainsFunc(sizeLimits, isSet) {
+		return 0, ""
+	}
+
+	add := func(o *history.Op) {
+		if limit := ReachedLimit(rec, o.Error); limit != "" {
+			count++
+			setting = limit
+		}
+	}
+	for o := range record.ConcatOps(rec.MeasuredOps.All(), rec.BackgroundOps.All()) {
+		add(o)
+	}
+	for _, probe := range rec.History.SetAside.Probes {
+		add(&probe)
+	}
+	return count, setting
+}
+
 // wasAtLimit reports whether the store refused most writes of a gap at a limit of the scenario.
 func wasAtLimit(rec *record.Record, gap run.Progress) bool {
 	atLimit := 0

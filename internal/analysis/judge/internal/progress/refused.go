@@ -61,9 +61,11 @@ func CountUnexplainedFailures(rec *record.Record, faults []run.Fault) (count int
 		ofLoad := rec.OpsDuring(span.Start, span.End)
 		for o := range record.ConcatOps(ofLoad, rec.BackgroundOps.During(span.Start, span.End)) {
 			wasAbandoned := o.Phase != "" && o.Return >= rec.LoadEnd()
-			isWrongAnswer := o.MayBeAbsent() || o.MayBeCorrupt() // The judge weighs those as answers.
-			if !isFailure(o) || wasAbandoned || isWrongAnswer || !span.Contains(o.Call) || !span.Contains(o.Return) {
+			if !isFailure(o) || wasAbandoned || !span.Contains(o.Call) || !span.Contains(o.Return) {
 				continue
+			}
+			if o.MayBeAbsent() || o.MayBeCorrupt() || ReachedLimit(rec, o.Error) != "" {
+				continue // The judge weighs those separately.
 			}
 
 			count++

@@ -12,6 +12,8 @@ type Canaries struct {
 	Missing map[string]bool
 	// IsOldestMissing is set if that concerns the canary that was left alone for the longest time.
 	IsOldestMissing bool
+	// MissingOfLoad is the number of the load's keys that were missing at the end.
+	MissingOfLoad int
 }
 
 // FindMissingCanaries reads the history of a run once more.
@@ -23,7 +25,7 @@ func FindMissingCanaries(rec *record.Record) (Canaries, error) {
 	setAside := rec.NewSetAside()
 	_, err := history.Scan(rec.Fsys, func(recorded *history.Op) {
 		o := setAside.ForChecker(recorded)
-		if o == nil || o.Outcome == history.Fail || !history.IsCanaryKey(o.Key) {
+		if o == nil || o.Outcome == history.Fail || (!history.IsCanaryKey(o.Key) && o.Phase != history.Final) {
 			return
 		}
 
@@ -45,7 +47,11 @@ func FindMissingCanaries(rec *record.Record) (Canaries, error) {
 	wrong, err := FindWrong(rec, absent)
 	found := Canaries{Written: len(written), Missing: map[string]bool{}}
 	for _, read := range wrong {
-		found.Missing[read.Key] = true
+		if history.IsCanaryKey(read.Key) {
+			found.Missing[read.Key] = true
+		} else {
+			found.MissingOfLoad++
+		}
 	}
 
 	var oldest string
