@@ -217,6 +217,8 @@ func readReplyFields(r *plan.APIRequest) []spec.Field {
 	}}
 	return []spec.Field{
 		spec.Optional("absent", absent),
+		spec.Optional("rejected", replyMatchSpec("what the reply looks like if a node refuses the read, although its "+
+			"status is 2xx", &r.RejectedReply)),
 		spec.Optional("found",
 			spec.Text("a JSON field that is missing, false, 0 or an empty list if the key does not exist",
 				"kvs", &r.Found)),

@@ -60,6 +60,8 @@ type APIRequest struct {
 
 	Success     *ReplyMatch `json:"success,omitempty"`      // the replies that acknowledge a write
 	AbsentReply *ReplyMatch `json:"absent_reply,omitempty"` // replaces Absent for a read, if a status is not enough
+	// RejectedReply describes the refusals of a read that have the status of a success.
+	RejectedReply *ReplyMatch `json:"rejected_reply,omitempty"`
 }
 
 // Name returns [S3Client] or [HTTPClient].

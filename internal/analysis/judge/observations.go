@@ -37,7 +37,7 @@ type observation struct {
 
 // weighObservations gives each observation its outcome. It must precede the evaluation of the expectations.
 func (j *judgement) weighObservations() {
-	all := slices.Concat(j.observeUnconfirmedReads(), []observation{
+	all := slices.Concat(j.observeUnconfirmedReads(), j.observeReadsWithoutValue(), []observation{
 		j.observeStaleReplicas(),
 		j.observeOtherStaleReads(),
 		j.observeMissingCanaries(),
@@ -79,10 +79,9 @@ func (j *judgement) allowsStaleReads() bool {
 	return record.ValueOrZero(j.rec.Testbed.LoadStart).StaleReads
 }
 
-// observeUnconfirmedReads returns the wrong answers that may not be the store's.
+// observeUnconfirmedReads returns the wrong answers of nodes that may not have started.
 func (j *judgement) observeUnconfirmedReads() []observation {
-	var ofStarting, ofUnready, withoutValue []history.Op
-	faultFree := progress.SettledSpans(j.rec, j.res.Faults)
+	var ofStarting, ofUnready []history.Op
 	for _, read := range j.setAside.wrongUnconfirmed {
 		if record.DeclaresReadiness(j.rec.ProgramOf(read.Node)) || j.allowsStaleReads() {
 			ofUnready = append(ofUnready, read)
@@ -90,21 +89,32 @@ func (j *judgement) observeUnconfirmedReads() []observation {
 			ofStarting = append(ofStarting, read)
 		}
 	}
-	for _, read := range j.rec.History.SetAside.Unconfirmed { // Around a fault, such a reply is a refusal.
-		if read.MayBeCorrupt() && record.OverlapWith(faultFree, read.Call, read.Call+1) > 0 {
-			withoutValue = append(withoutValue, read)
-		}
-	}
 
-	starting := observeReads(ofStarting, "found a written key absent")
+	starting := observeReads(ofStarting, "did not return the value of a written key")
 	starting.isClaimed = true
 	starting.doubt = "the node may not have started; set target.ready to a probe of the application"
 
-	corrupt := observeReads(withoutValue, "succeeded without a written value")
-	corrupt.isClaimed = true
-	corrupt.doubt = "that reply may be a refusal; describe an answer in target.client.http.get"
+	return []observation{starting, observeReads(ofUnready, "of a node that was not ready returned no written value")}
+}
 
-	return []observation{starting, corrupt, observeReads(ofUnready, "of a node that was not ready found a key absent")}
+// observeReadsWithoutValue returns the replies that are either corrupt values, or refusals with the status of a
+// success.
+func (j *judgement) observeReadsWithoutValue() []observation {
+	var checked, unchecked []history.Op
+	for _, read := range j.rec.History.SetAside.WithoutValue {
+		if read.Phase == history.Unchecked {
+			unchecked = append(unchecked, read)
+		} else {
+			checked = append(checked, read)
+		}
+	}
+
+	const predicate = "succeeded without a written value"
+	claimed := observeReads(checked, predicate)
+	claimed.isClaimed = true
+	claimed.doubt = "that reply may be a refusal; if so, describe it in target.client.http.get.rejected"
+
+	return []observation{claimed, observeReads(unchecked, predicate)}
 }
 
 // observeReads returns an observation that counts reads, and names the first one.

@@ -133,6 +133,24 @@ func TestRefusalsAtASizeLimitAreCountedEvenDuringAFault(t *testing.T) {
 	}
 }
 
+func TestSuccessWithoutAValueIsWeighedAtAnyTime(t *testing.T) {
+	for phase, want := range map[string]string{
+		history.Background: "inconclusive",
+		history.Unchecked:  "pass, 1 against linearizable",
+	} {
+		for _, at := range []int64{s, 5 * s, 12600 * ms} { // before, during and after the fault
+			r := newProgramRun("always")
+			read := history.Op{ID: history.AuditIDBase, Key: "k1", Kind: history.Get, Node: "n3", Phase: phase}
+			read.Outcome, read.Error = history.Unknown, history.ErrUnfamiliarSuccess.Error()
+			r.addOp(read, at)
+
+			if got := outcomeOf(t, r); got != want {
+				t.Errorf("%s, at %d: %s, want %s", phase, at, got, want)
+			}
+		}
+	}
+}
+
 func TestUnconfirmedAbsenceCountsOnceItsNodeHasStarted(t *testing.T) {
 	restart := func(r *fakeRun) {
 		r.addEvent(run.Event{T: 6 * s, Type: run.NodeStarted, Node: "n3"})

@@ -16,7 +16,7 @@ import (
 // setAsideReplies holds the wrong answers on which the key-value checks give no verdict. observations.go weighs them.
 type setAsideReplies struct {
 	wrong            []history.Op // among [record.SetAside.Reads]
-	wrongUnconfirmed []history.Op // the absent keys among [record.SetAside.Unconfirmed] that had a value
+	wrongUnconfirmed []history.Op // among [record.SetAside.Unconfirmed]
 
 	// droppedCanaries is the zero value unless the store counts as a cache.
 	droppedCanaries replies.Canaries
@@ -29,9 +29,7 @@ func findWrongReplies(rec *record.Record, s *setAsideReplies) (err error) {
 		return err
 	}
 
-	isOtherReply := func(read history.Op) bool { return !read.MayBeAbsent() }
-	absent := slices.DeleteFunc(slices.Clone(rec.History.SetAside.Unconfirmed), isOtherReply)
-	s.wrongUnconfirmed, err = replies.FindWrong(rec, absent)
+	s.wrongUnconfirmed, err = replies.FindWrong(rec, rec.History.SetAside.Unconfirmed)
 	return err
 }
 

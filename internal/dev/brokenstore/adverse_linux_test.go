@@ -227,7 +227,9 @@ func (r *recordedRun) insertWrongRead() bool {
 	}...)
 	read.Phase = source.phase
 
-	switch answer := pick(r, "absent", "unconfirmed", "invented"); {
+	switch answer := pick(r, "absent", "unconfirmed", "invented", "no value"); {
+	case answer == "no value":
+		read.Outcome, read.Error = history.Unknown, history.ErrUnfamiliarSuccess.Error()
 	case answer == "invented" || isDeleted[write.Key]:
 		read.Result = new("v0")
 	case answer == "unconfirmed":

@@ -117,7 +117,7 @@ var (
 
 	s3API   = plan.ClientAPI{S3: &plan.S3API{Bucket: "b"}}
 	etagAPI = plan.ClientAPI{HTTP: &plan.KeyValueAPI{
-		Get:    &plan.APIRequest{Path: "/b/{key}"},
+		Get:    &plan.APIRequest{Path: "/b/{key}", RejectedReply: &plan.ReplyMatch{Value: "not the leader*"}},
 		Put:    &plan.APIRequest{Path: "/b/{key}", Rejected: []string{"429"}},
 		Delete: &plan.APIRequest{Path: "/b/{key}"},
 		CAS:    &plan.APIRequest{Path: "/b/{key}", Headers: ifMatch},
@@ -195,6 +195,7 @@ func TestOperationsReportOnlyWhatTheRepliesProve(t *testing.T) {
 		{both[:1], get, []string{"404||404 page not found"}, "fail", ""},
 		{both[:1], remove, []string{noBucket}, "unknown", ""},
 		{both[:1], put, []string{"200||<Error><Code>InternalError</Code></Error>"}, "unknown", ""},
+		{both[1:], get, []string{"200||not the leader: ask n2"}, "fail", ""},
 		{both[1:], put, []string{"429"}, "fail", ""},
 
 		{couch, put, []string{"404", "201"}, "ok", `PUT /k1 {"v":"v2"}`},

@@ -82,6 +82,9 @@ func (m *mapping) prepare(ctx context.Context, to destination) error {
 // classify interprets a response by the rules of its request. A listed code takes precedence over a listed class, such
 // as 4xx.
 func classify(planned plan.APIRequest, s step, resp httpclient.Response) result {
+	if planned.RejectedReply != nil && resp.Matches(*planned.RejectedReply, s.expand) {
+		return result{class: classRejected}
+	}
 	if planned.AbsentReply != nil && resp.Matches(*planned.AbsentReply, s.expand) {
 		return result{class: classAbsent}
 	}

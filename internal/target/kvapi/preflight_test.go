@@ -141,6 +141,7 @@ func TestOnlyAFamiliarReplyOfAServingNodeCounts(t *testing.T) {
 		{"starting, with a page and 200", replies(always, 200, "<html>"), get, false, "unknown unfamiliar"},
 		{"starting, with a text", replies(always, 200, "starting"), get, false, "fail may be corrupt"},
 		{"starting, with no body", replies(always, 200, ""), get, false, "fail may be corrupt"},
+		{"a success without content", replies(1, 204, ""), get, false, "unknown unfamiliar"},
 		{"has just started", startsAfterOneReply, get, false, "fail may be absent"},
 		{"hides a key once", replies(1, 404, ""), get, false, "ok"},
 		{"cuts a value once, as a crash would", cutsOneValue, get, false, "fail may be corrupt"},

@@ -102,7 +102,8 @@ func (c *caller) needsPattern(s step, r result) bool {
 
 // isFamiliar reports whether a reply is like those that had the same meaning in the preflight.
 func (c *caller) isFamiliar(ctx context.Context, to destination, s step, r result) bool {
-	if errors.Is(r.err, history.ErrUnreadable) {
+	isUnlistedSuccess := s.name == stepGet && r.class == classUnknown && r.Status/100 == 2
+	if isUnlistedSuccess || errors.Is(r.err, history.ErrUnreadable) {
 		return c.profile.WrittenKey == "" // The preflight could read the replies.
 	}
 

@@ -23,9 +23,9 @@ func isFailure(o *history.Op) bool {
 	return !o.Served() && !opstats.IsUnsent(o) && !o.DroppedByTool() && !o.ClientFailure().Certain()
 }
 
-// SettledSpans returns the periods in which no fault was active, and none was still making requests fail. Failures
+// settledSpans returns the periods in which no fault was active, and none was still making requests fail. Failures
 // follow from a fault while they continue without a pause, for at most the time of a failover.
-func SettledSpans(rec *record.Record, faults []run.Fault) (spans []run.Span) {
+func settledSpans(rec *record.Record, faults []run.Fault) (spans []run.Span) {
 	for _, span := range faultFreeSpans(rec, faults) {
 		if span.Start > 0 {
 			span.Start = endOfAftermath(rec, span.Start)
@@ -48,10 +48,10 @@ func endOfAftermath(rec *record.Record, healedAt int64) int64 {
 	return min(end, limit)
 }
 
-// CountUnexplainedFailures returns the number of requests that failed within [SettledSpans], and the first one. It
+// CountUnexplainedFailures returns the number of requests that failed within [settledSpans], and the first one. It
 // counts those of the load, of its background clients and of the canaries.
 func CountUnexplainedFailures(rec *record.Record, faults []run.Fault) (count int, first history.Op) {
-	for _, span := range SettledSpans(rec, faults) {
+	for _, span := range settledSpans(rec, faults) {
 		if span.End < rec.LoadEnd() {
 			span.End -= record.FaultTimeSlackNanos // A fault is recorded only once it is in place.
 		} else {

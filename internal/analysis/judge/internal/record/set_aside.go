@@ -12,9 +12,10 @@ import (
 type SetAside struct {
 	// Reads are the answered reads that the scenario makes no claim about.
 	Reads []history.Op
-	// Unconfirmed are the reads that would be wrong, if their replies are the store's answers. A node that was starting
-	// may have sent them, or they may be refusals.
+	// Unconfirmed are the reads that found no value, or no written one, on a node that may not have started.
 	Unconfirmed []history.Op
+	// WithoutValue are the other reads whose reply looked like a success, but held no written value.
+	WithoutValue []history.Op
 	// Probes are the requests that tested whether the store serves at the end.
 	Probes []history.Op
 
@@ -42,6 +43,8 @@ func (s *SetAside) ForChecker(o *history.Op) *history.Op {
 		s.Probes = append(s.Probes, o.Clone())
 	case o.Phase == history.Unchecked && o.Outcome == history.OK:
 		s.Reads = append(s.Reads, o.Clone())
+	case o.MayBeCorrupt() && (hadStarted || o.Phase == history.Unchecked):
+		s.WithoutValue = append(s.WithoutValue, o.Clone())
 	case o.Phase == history.Unchecked, wasNeverSent(o):
 	case o.MayBeAbsent(), o.MayBeCorrupt():
 		s.Unconfirmed = append(s.Unconfirmed, o.Clone())

@@ -34,7 +34,7 @@ func FindWrong(rec *record.Record, reads []history.Op) ([]history.Op, error) {
 	for _, writes := range byKey {
 		writes.index()
 	}
-	isRight := func(read history.Op) bool { return byKey[read.Key].explain(&read) }
+	isRight := func(read history.Op) bool { return !read.MayBeCorrupt() && byKey[read.Key].explain(&read) }
 	return slices.DeleteFunc(slices.Clone(reads), isRight), err
 }
 
