@@ -313,7 +313,7 @@ func (c *classifier) extrapolateRecovery(down binWindow) (left time.Duration, tr
 	}
 	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.baselineRates.backlog, minFall,
 		minShareOfDeclinePerHalf); ok &&
-		!c.ClosedLoop {
+		!c.ClosedLoop && c.result.Backlog > 0 {
 		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.result.Backlog, formatPerSecond(perS))
 	}
 	missing := func(r rates) float64 {
