@@ -157,6 +157,7 @@ func (l *load) beginTenure(leader *replicaReader, shard int, firstKey string) {
 	t.abandon = abandon
 	t.active, t.end = context.WithCancel(ctx)
 
+	leader.hasLed.Store(true)
 	id := nodeShard{t.node, shard}
 	if earlier := l.leaders.latest[id]; earlier != nil {
 		earlier.abandon()

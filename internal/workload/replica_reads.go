@@ -34,6 +34,7 @@ type replicaReader struct {
 	*untimedClient
 	isBusy   atomic.Bool // set while it waits for an answer
 	isSpared atomic.Bool // see [AuditNotice.Unread]
+	hasLed   atomic.Bool
 }
 
 type nodeKey struct{ node, key string }
@@ -44,6 +45,8 @@ type replicaReaders struct {
 	interval time.Duration
 	dueAt    atomic.Int64 // when the next round may begin, on the run's clock
 	due      chan struct{}
+
+	followersAnswer atomic.Bool // set once a replica has answered a read without having led
 
 	// A follower that may be stale may also cache what it was asked for, and repeat that answer after the load. Such
 	// followers are never asked for the keys with odd numbers, so these can always be compared.
@@ -62,7 +65,10 @@ func (p *pool) openReplicaReaders(ctx context.Context) []string {
 
 	p.replicas.mayCache = !spec.ReplicaReads.IsLinearizable
 	p.replicas.interval = untimedInterval(len(clients)-1, spec.Rate, minReplicaReadInterval, maxReplicaReadInterval)
-	return findReadable(ctx, clients, p.testKey)
+
+	readable := findReadable(ctx, clients, p.testKey)
+	p.replicas.followersAnswer.Store(len(readable) > 1)
+	return readable
 }
 
 // named returns the reader of a node, or nil if the node is no replica.
@@ -184,7 +190,15 @@ func (l *load) askFollower(ctx context.Context, r *replicaReader, key string) {
 // readReplica reads a key from one replica, whatever its role, and records the read.
 func (p *pool) readReplica(ctx context.Context, replica *untimedClient, key string) *history.Op {
 	read := p.readUntimed(ctx, replica, key)
-	p.recordRead(&replica.untimedLog, read, history.AuditIDBase, p.claimsFollowerReads())
+	hasLed := p.replicas.named(replica.node).hasLed.Load()
+	if !hasLed && read.Outcome == history.OK {
+		p.replicas.followersAnswer.Store(true)
+	}
+
+	// If followers refuse reads, a client cannot tell an old leader that answers from the current one.
+	answersAsLeader := hasLed && !p.replicas.followersAnswer.Load()
+	isClaimed := p.claimsFollowerReads() || (answersAsLeader && p.audit.ClaimsLeaderReads && p.spec.Load.HasGets())
+	p.recordRead(&replica.untimedLog, read, history.AuditIDBase, isClaimed)
 	return read
 }
 

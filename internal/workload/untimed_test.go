@@ -31,6 +31,8 @@ type replicatedStore struct {
 	n1Pauses    bool   // while n2 leads; it then answers from its old state on the connections that were open
 	n1Confirms  bool   // it refuses those reads instead
 	n1HangsUp   bool   // it closes those connections instead
+	n1Freezes   bool   // while n2 leads, it answers every read from its old state
+	n2Refuses   bool   // while it follows
 	forwards    bool   // a follower answers from the leader's copy
 	n2Caches    bool   // n2 repeats its first answer for each key
 	n2KeepsOld  bool   // n2 applies only the first write of each key of the load
@@ -87,10 +89,13 @@ func (c *replicatedStoreClient) Do(ctx context.Context, req history.Request) his
 		}
 		source = "n1 before its pause"
 	}
+	if c.n1Freezes && node == "n1" && leader == "n2" {
+		source = "n1 before its pause"
+	}
 	c.isConnected = true
 
 	switch number := keyNumber(req.Key); {
-	case c.refusesFrom > 0 && number >= c.refusesFrom:
+	case c.refusesFrom > 0 && number >= c.refusesFrom, c.n2Refuses && node == "n2" && leader == "n1":
 		return refusal
 	case !req.Kind.IsRead() && c.cutOff.contains(c.clock.Now()):
 		sleepFor(ctx, time.Hour)
@@ -363,6 +368,21 @@ func TestNewLeaderIsAskedForTheCanaries(t *testing.T) {
 		})
 		if got.verdict != want || got.DifferingKeys > 0 {
 			t.Errorf("n2 dropped %v: history %s, want %s; %+v", drops, got.verdict, want, got.ReplicaReadsData)
+		}
+	}
+}
+
+func TestOldLeaderIsCheckedForLongerIfFollowersRefuseReads(t *testing.T) {
+	for refuses, want := range map[bool]checker.Verdict{true: checker.Illegal, false: checker.OK} {
+		got := runUntimedTest(t, func(test *untimedTest) {
+			test.store.n2Leads = period{time.Second, time.Hour}
+			test.store.n1Freezes = true
+			test.store.n2Refuses = refuses
+			test.spec.Audit.ClaimsLeaderReads = true
+			test.spec.Load.Mix = []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}
+		})
+		if got.verdict != want {
+			t.Errorf("followers refuse: %t, history %s", refuses, got.verdict)
 		}
 	}
 }
