@@ -42,8 +42,10 @@ type tenure struct {
 
 	active context.Context // ends with the tenure
 	end    context.CancelFunc
-	// successorKey receives, once for each reader, a key that the next leader has written, if the node is to be asked.
+	// successorKey receives the keys of the next leader's first writes, one for each reader, if the node is to be asked.
 	successorKey chan string
+	idleReaders  int     // those that have no key yet
+	predecessor  *tenure // the one before, while it has idle readers
 	// abandon also ends the wait for the node's answers.
 	abandon context.CancelFunc
 }
@@ -114,18 +116,46 @@ func (l *load) noteLeaderWrite(write *history.Op) {
 	shard := r.shardOf(write.Key)
 	t := r.current[shard]
 	switch {
-	case t == nil || t.active.Err() != nil:
+	case t == nil:
+		l.beginTenure(replica, shard, write.Key)
+	case t.active.Err() != nil:
+		t.dismissPredecessor()
 		l.beginTenure(replica, shard, write.Key)
 	case t.node == write.Node:
 		t.keepAlive(write.Return, len(r.current))
+		r.askPredecessor(t, write.Key)
 	case write.Call >= t.since+int64(minTenure):
-		if r.wasDeposed(t) {
-			for range cap(t.successorKey) {
-				t.successorKey <- write.Key
-			}
-		}
 		t.end()
-		l.beginTenure(replica, shard, write.Key)
+		t.dismissPredecessor()
+		successor := l.beginTenure(replica, shard, write.Key)
+		successor.predecessor = t
+		r.askPredecessor(successor, write.Key)
+	}
+}
+
+// askPredecessor lets one reader ask the leader before t for a key that t's node has just written. Each reader gets
+// another write, since a node may be right about a key that it lacks, and wrong about one that it holds.
+func (r *leaderReaders) askPredecessor(t *tenure, key string) {
+	old := t.predecessor
+	if old == nil {
+		return
+	}
+
+	isAsked := r.wasDeposed(old)
+	if isAsked {
+		old.successorKey <- key
+		old.idleReaders--
+	}
+	if !isAsked || old.idleReaders == 0 {
+		t.dismissPredecessor()
+	}
+}
+
+// dismissPredecessor ends the readers of the leader before t that have no key yet.
+func (t *tenure) dismissPredecessor() {
+	if t.predecessor != nil {
+		close(t.predecessor.successorKey)
+		t.predecessor = nil
 	}
 }
 
@@ -138,7 +168,7 @@ func (t *tenure) keepAlive(now int64, shards int) {
 }
 
 // beginTenure starts the readers of a new leader. The caller holds l.leaders.mu.
-func (l *load) beginTenure(leader *replicaReader, shard int, firstKey string) {
+func (l *load) beginTenure(leader *replicaReader, shard int, firstKey string) *tenure {
 	readers := 1
 	if l.spec.ReplicaReads.HasFaults && !l.clientsAreCostly() {
 		readers = max(min(l.spec.Load.Clients/clientsPerLeaderReader, maxLeaderReaders)/max(l.spec.Shards, 1), 1)
@@ -152,6 +182,7 @@ func (l *load) beginTenure(leader *replicaReader, shard int, firstKey string) {
 		usedAt:       int64(l.clock.Now()),
 		keepalive:    make(chan struct{}, 1),
 		successorKey: make(chan string, readers),
+		idleReaders:  readers,
 	}
 	ctx, abandon := context.WithCancel(l.untimed.awaiting)
 	t.abandon = abandon
@@ -181,6 +212,7 @@ func (l *load) beginTenure(leader *replicaReader, shard int, firstKey string) {
 			}
 		})
 	}
+	return t
 }
 
 // readCanariesFromNewLeader reads the latest canary first, since that is the most likely to be lost. If followers
@@ -240,7 +272,11 @@ func (l *load) readInTurn(ctx context.Context, t *tenure, client *untimedClient,
 
 // awaitSuccessor keeps a connection to the leader open. It returns the key for which to ask it, or "".
 func (l *load) awaitSuccessor(ctx context.Context, t *tenure, client *untimedClient) (key string) {
-	for l.spec.ReplicaReads.HasFaults && t.active.Err() == nil && l.untimed.sending.Err() == nil {
+	if !l.spec.ReplicaReads.HasFaults {
+		return ""
+	}
+
+	for t.active.Err() == nil && l.untimed.sending.Err() == nil {
 		if !l.replicas.named(t.node).isSpared.Load() {
 			l.keepConnectionOpen(ctx, t, client)
 		}
@@ -253,7 +289,8 @@ func (l *load) awaitSuccessor(ctx context.Context, t *tenure, client *untimedCli
 
 	select {
 	case key = <-t.successorKey:
-	default:
+	case <-ctx.Done():
+	case <-l.untimed.sending.Done():
 	}
 	return key
 }

@@ -425,5 +425,15 @@ func TestOldLeaderIsAskedForItsSuccessorsWrite(t *testing.T) {
 		if sent != tt.sent || answered != tt.answered || got.verdict != tt.verdict {
 			t.Errorf("%s: %d of %d answered, history %s", tt.name, answered, sent, got.verdict)
 		}
+
+		keys := map[string]bool{}
+		for _, op := range got.ops {
+			if op.IsOldLeaderRead() {
+				keys[op.Key] = true
+			}
+		}
+		if sent > 1 && len(keys) == 1 {
+			t.Errorf("%s: all reads ask for one key, %v", tt.name, keys)
+		}
 	}
 }
