@@ -11,6 +11,8 @@ type FailureData struct {
 	RequestError string `json:"request_error,omitempty"`
 	// OnlyNewKeys is set if that request was a write of a key that the store did not hold, and it served the others.
 	OnlyNewKeys bool `json:"only_new_keys,omitempty"`
+	// UnknownMembers are the nodes whose membership an action may or may not have changed.
+	UnknownMembers []string `json:"unknown_members,omitempty"`
 	// StillCatchingUp is set if every lagging replica was still applying entries when the wait ended.
 	StillCatchingUp bool `json:"advancing,omitempty"`
 	// MultipleLeadersSince is the time since which several nodes have claimed to be the leader, or 0 if it is unknown;

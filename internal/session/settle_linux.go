@@ -48,13 +48,8 @@ func (s *session) verifyFinalState(ctx context.Context) error {
 	healthy := true
 	unknown := s.cluster.Reconcile(ctx)
 	record := func(f *storeFailure) {
-		// Do not blame the store, because brownout's own unconfirmed membership change may have broken the quorum.
-		if f != nil && unknown != nil {
-			readTimeout = unhealthyReadTimeout
-			healthy = false
-			s.emitNote("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
-				strings.Join(unknown, ", "))
-		} else if f != nil && ctx.Err() == nil {
+		if f != nil && ctx.Err() == nil {
+			f.UnknownMembers = unknown
 			f.Start = cmp.Or(f.Start, int64(began))
 			f.End = int64(s.clock.Now())
 			readTimeout = unhealthyReadTimeout

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/analysis/interference"
@@ -127,7 +128,8 @@ func (j *judgement) doubtStoreFailure() doubts {
 	if f.StillCatchingUp {
 		cause = cmp.Or(cause, findings.Finding{Reason: run.TooLittleData, Why: "it was still catching up"})
 	}
-	return doubts{{Finding: cause, explains: noRecovery, span: record.AllTime}, j.doubtRoomForKeys(f)}
+	ofHost := doubt{Finding: cause, explains: noRecovery, span: record.AllTime}
+	return doubts{ofHost, j.doubtRoomForKeys(f), doubtMembership(f)}
 }
 
 // doubtRoomForKeys returns a doubt if the store refuses only new keys, and the canaries may have taken their room.
@@ -139,6 +141,18 @@ func (j *judgement) doubtRoomForKeys(f *run.FailureData) doubt {
 	const why = "it refuses only new keys, and brownout's canaries may have filled it; set workload.canaries: false"
 	cause := findings.Finding{Reason: run.Undecided, Why: why}
 	return doubt{Finding: cause, explains: noRecovery | hang, span: record.AllTime}
+}
+
+// doubtMembership returns a doubt if brownout's own unconfirmed change of the membership may have broken the quorum.
+func doubtMembership(f *run.FailureData) doubt {
+	if len(f.UnknownMembers) == 0 {
+		return doubt{}
+	}
+
+	why := fmt.Sprintf("an action left the membership of %s unknown; run it while no fault is active",
+		strings.Join(f.UnknownMembers, ", "))
+	cause := findings.Finding{Reason: run.Undecided, Why: why}
+	return doubt{Finding: cause, explains: noRecovery, span: record.AllTime}
 }
 
 // maxPromptReply is less than the election timeout of any usual store.

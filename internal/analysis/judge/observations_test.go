@@ -225,6 +225,7 @@ func TestStoreThatServesNoWriteAtTheEndFailsUnlessThereIsEvidence(t *testing.T) 
 		}
 	}
 	withLimit := func(r *fakeRun, _ *run.FailureData) { r.plan.Target.Program.Command = []string{"--maxmemory"} }
+	withUnknownMember := func(_ *fakeRun, f *run.FailureData) { f.UnknownMembers = []string{"n3"} }
 	onlyNewKeys := func(canaries int) func(*fakeRun, *run.FailureData) {
 		return func(r *fakeRun, f *run.FailureData) {
 			f.OnlyNewKeys = true
@@ -241,6 +242,7 @@ func TestStoreThatServesNoWriteAtTheEndFailsUnlessThereIsEvidence(t *testing.T) 
 		{"has a limit", withLimit, run.Pass},
 		{"is starved, and refuses at once", probeFor(maxPromptReply), run.Fail},
 		{"is starved, and slow", probeFor(maxPromptReply + 1), run.Inconclusive},
+		{"may lack a quorum", withUnknownMember, run.Inconclusive},
 		{"refuses only new keys", onlyNewKeys(0), run.Fail},
 		{"may be full of canaries", onlyNewKeys(9), run.Inconclusive},
 	} {

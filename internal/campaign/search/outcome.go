@@ -239,6 +239,7 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 	case res.Verdict == run.Inconclusive && exitedUnderTracer:
 		o.ExitedUnderTracer = true
 	case res.Reason == run.NodeEnded: // Something outside the run killed a node.
+	case slices.ContainsFunc(events, hasUnknownMembers): // A repeat would not tell whose failure it is either.
 	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, isStoreFailure)):
 		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
 		hasBegun := StartedTrials(events) != nil || firstEventTime(events, run.FaultFired) != AtEnd
@@ -305,6 +306,14 @@ func (c Case) checksPassed(res run.Result) bool {
 }
 
 func isStoreFailure(e run.Event) bool { return e.Type == run.StoreFailed }
+
+func hasUnknownMembers(e run.Event) bool {
+	if !isStoreFailure(e) {
+		return false
+	}
+	failure, _ := run.Unpack[run.FailureData](e)
+	return len(failure.UnknownMembers) > 0
+}
 
 // FirstUnexpectedExit returns the first exit of a node that brownout did not request, or nil.
 func FirstUnexpectedExit(events []run.Event) *run.Event {

@@ -215,6 +215,7 @@ func TestFailureToRecoverOnAnOverloadedHostIsNotAViolation(t *testing.T) {
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	failure := storeFailureAtStage(run.StageReady)
 	both := []run.Event{trial, failure}
+	inDoubt := run.Event{Type: run.StoreFailed, Data: run.Pack(run.FailureData{UnknownMembers: []string{"n4"}})}
 	busy := cleanInconclusiveResult(run.HostBusy)
 	withProgress := func(verdict string, end int64) run.Result {
 		res := busy
@@ -230,6 +231,7 @@ func TestFailureToRecoverOnAnOverloadedHostIsNotAViolation(t *testing.T) {
 		{"an interruption", cleanInconclusiveResult(run.WasInterrupted), both, Outcome{Kind: "interrupted", At: AtEnd}},
 		{"a full disk", cleanInconclusiveResult(run.DiskFull), both, Outcome{Kind: "host disk full", At: AtEnd}},
 		{"a file limit", cleanInconclusiveResult(run.FileLimit), both, Outcome{Kind: "host file limit", At: AtEnd}},
+		{"the store may lack a quorum", busy, []run.Event{trial, inDoubt}, Outcome{Kind: "host busy", At: AtEnd}},
 		{"a possible hang", withProgress("unknown", 6), both[:1], Outcome{Excused: true, Kind: "host busy", At: 5}},
 		{"unknown progress without a gap", withProgress("unknown", 5), both[:1], kept},
 		{"a gap that is no hang", withProgress("ok", 6), both[:1], kept},
