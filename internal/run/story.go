@@ -115,7 +115,7 @@ type StoryFault struct {
 	Kind      string         `json:"kind"`
 	Nodes     []string       `json:"nodes"` // names of nodes or links; see [ParseSite]
 	Requested map[string]any `json:"requested,omitempty"`
-	End       int64          `json:"end_ns"`           // of a crash, when its nodes were started again
+	End       int64          `json:"end_ns"`           // as in [Fault.End]
 	IsOutage  bool           `json:"outage,omitempty"` // it stops nodes or cuts links
 	IsCrash   bool           `json:"crash,omitempty"`  // its only lasting effect is that its nodes are down
 	// IsUnverified is set if no probe confirmed the effect.

@@ -77,7 +77,7 @@ func NewStoryPage(s *run.Story) *StoryPage {
 	}
 
 	for _, lane := range withSharedLane(s.Lanes) {
-		bars := slices.Concat(axis.periodBars(mergeCrashes(lane.Periods)), axis.evidenceBars(s.Steps, lane.Node))
+		bars := slices.Concat(axis.periodBars(lane.Periods), axis.evidenceBars(s.Steps, lane.Node))
 		if lane.Node != "" || len(bars) > 0 {
 			page.addLane(lane.Node, bars)
 		}
@@ -103,21 +103,6 @@ func withSharedLane(lanes []run.StoryLane) (out []run.StoryLane) {
 		out = append(out, lane)
 	}
 	return append(out, shared)
-}
-
-// mergeCrashes removes each fault that only takes the node down once, and names it in that downtime.
-func mergeCrashes(periods []run.StoryPeriod) (out []run.StoryPeriod) {
-	for _, p := range periods { // The downtimes come before the faults.
-		isItsDowntime := func(down run.StoryPeriod) bool { return down.Type == run.DownPeriod && p.Contains(down.Start) }
-		i := slices.IndexFunc(out, isItsDowntime)
-
-		if p.Fault != nil && p.Fault.IsCrash && i >= 0 && !slices.ContainsFunc(out[i+1:], isItsDowntime) {
-			out[i].Fault = p.Fault
-		} else {
-			out = append(out, p)
-		}
-	}
-	return out
 }
 
 // addLane puts each bar into the first row in which it covers no other.
@@ -196,8 +181,6 @@ func (a timeAxis) periodBars(periods []run.StoryPeriod) (bars []storyBar) {
 
 func nameStoryPeriod(p run.StoryPeriod) string {
 	switch {
-	case p.Type == run.DownPeriod && p.Fault != nil:
-		return "down: " + p.Fault.Kind
 	case p.Fault != nil && p.Fault.IsOutage && run.ParseSite(p.Fault.Nodes).Links != nil:
 		return nameStoryFault(p.Fault)
 	case p.Fault != nil:

@@ -195,7 +195,7 @@ func describeStoryFault(f *run.StoryFault) string {
 	const maxFilesLength = 40
 
 	text := joinNonEmpty(" ", f.ID, nameStoryFault(f), "until "+formatStoryTime(f.End))
-	if !f.IsOutage { // The place and the length say all about an outage.
+	if !f.IsOutage || f.IsCrash { // The place and the length say all about another outage.
 		text += withLabel(": ", FormatRequested(f.Kind, NonDefaultParams(f.Kind, f.Requested)))
 	}
 

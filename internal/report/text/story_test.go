@@ -92,7 +92,7 @@ func TestPictureHasALaneForEachNodeAndNoBarCoversAnother(t *testing.T) {
 		lanes = append(lanes, strings.Join(labels, "|"))
 	}
 
-	want := `n1|down: power.loss|✗ put "v1" → ok; n2|leader, term 4|✗ get → no value; |disk.delay`
+	want := `n1|down|power.loss|✗ put "v1" → ok; n2|leader, term 4|✗ get → no value; |disk.delay`
 	if got := strings.Join(lanes, "; "); got != want {
 		t.Errorf("the lanes are\n%s, want\n%s", got, want)
 	}

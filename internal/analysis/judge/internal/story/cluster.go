@@ -91,11 +91,6 @@ func (c *cluster) newFault(p periods.Period) fault {
 	onlyRestarts := f.effects.Any(plan.EndsProcess) && !f.IsCrash && !f.isAction
 	f.IsOutage = experiment.StopsOrCuts(f.effects) && !isPeriodic && !onlyRestarts
 
-	// A crash counts as healed only once its nodes are ready, which a node that fails to start never is.
-	if f.IsCrash {
-		f.StoryFault.End = cmp.Or(c.firstRestarts(f), p.End)
-	}
-
 	if i := slices.IndexFunc(c.res.Actions, func(a run.Action) bool { return a.ID == f.ID }); i >= 0 {
 		f.IsUnverified = c.res.Actions[i].Verified != run.EffectVerified
 	}
@@ -110,17 +105,6 @@ func (c *cluster) newFault(p periods.Period) fault {
 		f.LostAge = int64(measured.Float(run.LostDataAgeKey))
 	}
 	return f
-}
-
-// firstRestarts returns by when each node that exited during a fault had been started again, or 0.
-func (c *cluster) firstRestarts(f fault) (last int64) {
-	for _, node := range f.site.Nodes {
-		isCaused := func(down periods.Period) bool { return down.Began.Node == node && f.Contains(down.Start) }
-		if i := slices.IndexFunc(c.downs, isCaused); i >= 0 {
-			last = max(last, c.downs[i].End)
-		}
-	}
-	return last
 }
 
 func (c *cluster) addReigns() {

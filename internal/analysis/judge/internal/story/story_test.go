@@ -166,7 +166,7 @@ var storyCases = []struct {
 			r.get(2000, "n2", "")
 		},
 		`✗ 1.000s n1 put "v1" → ok after 10ms (last known leader in term 1)
-		1.200s f1 process.kill on n2 until 1.500s
+		1.200s f1 process.kill on n2 until 2.500s
 		1.900s n2 became the leader
 		✗ 2.000s n2 get → no value, out of date (leader by its own log; restarted 500ms before)`,
 	},
@@ -187,7 +187,7 @@ var storyCases = []struct {
 		✗ 2.500s n2 get → no value, out of date (n1 unreachable)`,
 	},
 	{
-		"a replica has caught up after a crash, which ends with its restart",
+		"a replica has caught up after a crash, which ends when it is healed",
 		func(r *testRun) {
 			r.put(1000, "n1", "v1")
 			r.log(1100, "n2", "taking a snapshot")
