@@ -166,7 +166,7 @@ var storyCases = []struct {
 			r.get(2000, "n2", "")
 		},
 		`✗ 1.000s n1 put "v1" → ok after 10ms (last known leader in term 1)
-		1.200s f1 process.kill on n2 until 2.500s
+		1.200s f1 process.kill on n2 until 1.500s
 		1.900s n2 became the leader
 		✗ 2.000s n2 get → no value, out of date (leader by its own log; restarted 500ms before)`,
 	},
@@ -201,7 +201,7 @@ var storyCases = []struct {
 			r.get(6000, "n2", "")
 		},
 		`✗ 1.000s n1 put "v1" → ok after 10ms (leader in term 1)
-		1.200s f1 process.kill on n2 until 1.500s
+		1.200s f1 process.kill on n2 until 2.500s
 		1.550s n2 restored the snapshot
 		1.900s n2 truncating the log
 		3.100s n2 exits: killed by SIGKILL; starts again after 100ms
