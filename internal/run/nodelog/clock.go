@@ -18,6 +18,10 @@ type Clock struct {
 
 	offset      time.Duration // UTC offset of the log's timestamps that have no time zone
 	offsetKnown bool          // whether offset has been determined
+
+	// Most lines of a large log have the second of the previous one, which spares them the patterns.
+	secondText string        // the previous timestamp up to its fraction, with what preceded it in the line
+	second     time.Duration // the time of secondText
 }
 
 // NewClock returns the clock for a run that lasted until end or until its last event, whichever is later. The clock's
@@ -61,35 +65,76 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 	if c.Zero.IsZero() {
 		return 0, false, false
 	}
-	if m := epochPattern().FindString(text[:min(len(text), 24)]); inTimeField && m != "" {
-		v, _ := strconv.ParseFloat(m, 64) // the pattern matches only valid numbers
-		if v > 1e12 {
-			v /= 1e3
+
+	if c.secondText == "" || !strings.HasPrefix(text, c.secondText) {
+		if t, coarse, ok = c.parseEpoch(text, inTimeField); ok {
+			return t, coarse, c.isInRun(t)
 		}
-		t = time.UnixMicro(int64(math.Round(v * 1e6))).Sub(c.Zero)
-		return t, len(m) == 10, c.isInRun(t)
+
+		m := timestampPattern().FindStringSubmatch(text[:min(len(text), 64)])
+		if m == nil {
+			return 0, false, false
+		}
+		if t, ok = c.resolveInZone(m[1], m[2], strings.TrimSpace(m[3])); !ok {
+			return 0, false, false
+		}
+
+		c.secondText = m[0][:len(m[0])-len(m[3])-len(m[2])+len("15:04:05")]
+		fraction, _ := parseFraction(text[len(c.secondText):])
+		c.second = t - fraction
 	}
-	m := timestampPattern().FindStringSubmatch(text[:min(len(text), 64)])
-	if m == nil {
+
+	fraction, hasFraction := parseFraction(text[len(c.secondText):])
+	t = c.second + fraction
+	return t, !hasFraction, c.isInRun(t)
+}
+
+// parseFraction parses the fraction of a second with which a text begins, such as ".25".
+func parseFraction(text string) (fraction time.Duration, ok bool) {
+	if text == "" || (text[0] != '.' && text[0] != ',') {
+		return 0, false
+	}
+
+	unit := time.Second
+	for i := 1; i < len(text) && '0' <= text[i] && text[i] <= '9'; i++ {
+		unit /= 10
+		fraction += unit * time.Duration(text[i]-'0')
+	}
+	return fraction, unit < time.Second
+}
+
+// parseEpoch parses a Unix time. A number outside a time field is none.
+func (c *Clock) parseEpoch(text string, inTimeField bool) (t time.Duration, coarse, ok bool) {
+	if !inTimeField {
 		return 0, false, false
 	}
-	date, timeOfDay, zone := strings.TrimRight(strings.TrimLeft(m[1], "IWE"), "T "), m[2], strings.TrimSpace(m[3])
+
+	number := epochPattern().FindString(text[:min(len(text), 24)])
+	seconds, err := strconv.ParseFloat(number, 64)
+	if seconds > 1e12 {
+		seconds /= 1e3
+	}
+	return time.UnixMicro(int64(math.Round(seconds * 1e6))).Sub(c.Zero), len(number) == 10, err == nil
+}
+
+// resolveInZone is like [Clock.resolve] for the groups of timestampPattern. zone may be "".
+func (c *Clock) resolveInZone(date, timeOfDay, zone string) (t time.Duration, ok bool) {
+	date = strings.TrimRight(strings.TrimLeft(date, "IWE"), "T ")
 	if len(date) == len("F0102") {
 		date = date[1:]
 	}
-	coarse = len(timeOfDay) == len("15:04:05")
+
 	switch {
 	case zone != "":
-		t, ok = c.resolve(date, timeOfDay, parseUTCOffset(zone))
-		return t, coarse, ok
+		return c.resolve(date, timeOfDay, parseUTCOffset(zone))
 	case c.offsetKnown:
-		t, ok = c.resolve(date, timeOfDay, c.offset)
-		return t, coarse, ok
+		return c.resolve(date, timeOfDay, c.offset)
 	}
+
 	// Try UTC first. Otherwise accept another time zone only if no other zone also puts the timestamp inside the run.
 	if t, ok = c.resolve(date, timeOfDay, 0); ok {
 		c.offsetKnown = true
-		return t, coarse, true
+		return t, true
 	}
 	var fits []time.Duration
 	for offset := -12 * time.Hour; offset <= 14*time.Hour; offset += 15 * time.Minute {
@@ -99,11 +144,11 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 		}
 	}
 	if len(fits) != 1 {
-		return 0, false, false
+		return 0, false
 	}
 	c.offset = fits[0]
 	c.offsetKnown = true
-	return t, coarse, true
+	return t, true
 }
 
 func (c *Clock) isInRun(t time.Duration) bool { return c.From <= t && t <= c.To }

@@ -1,7 +1,8 @@
 package nodelog
 
 import (
-	"sort"
+	"errors"
+	"io/fs"
 	"time"
 
 	"brownout/internal/run"
@@ -13,36 +14,70 @@ type DatedEntry struct {
 	File string // relative to the run's directory
 	// Time is the instant of a precise timestamp, or else the period in which the line reached its file.
 	Time run.Span
+
+	written run.Span // the period of its mark; zero without one
 }
 
-// ScanSpan calls visit for each line that the node logged during a span, file by file. marks are those of the node.
-// Without marks, it skips the lines that lack a precise timestamp.
-func (l Log) ScanSpan(marks []Mark, clock Clock, span run.Span, visit func(DatedEntry)) {
+// IsRough reports whether the line is dated only by a period.
+func (e DatedEntry) IsRough() bool { return e.Time.Length() > 0 }
+
+// ScanDated calls visit for each line of the node's log files, file by file. marks are those of the node. isDated is
+// false for a line that has neither a timestamp nor a mark.
+func (l Log) ScanDated(marks []Mark, clock Clock, visit func(line DatedEntry, isDated bool)) error {
+	var errs []error
 	for file, name := range l.Files() {
 		clock := clock // Each file has its own time zone.
+		later := marks
 
-		_ = Scan(l.FS, name, func(e Entry) { // A node need not have written to the file.
-			i := sort.Search(len(marks), func(i int) bool { return marks[i].Sizes[file] > e.Offset })
-			isMarked := i < len(marks)
-			if isMarked && !marks[i].Touches(span.Widen(maxStampError)) {
-				return
+		err := Scan(l.FS, name, func(e Entry) {
+			for len(later) > 0 && later[0].Sizes[file] <= e.Offset {
+				later = later[1:]
 			}
 
-			stamp, isCoarse, hasStamp := clock.Time(plainLine(e.Text))
-			at := int64(stamp)
-			line := DatedEntry{Entry: e, File: name, Time: run.Span{Start: at, End: at}}
-			isPrecise := hasStamp && !isCoarse
-
-			// A fault may have changed the node's clock, so a timestamp counts only if the marks confirm it.
-			if isMarked && (!isPrecise || !marks[i].Widen(maxStampError).Contains(at)) {
-				line.Time = marks[i].Span
-			}
-			if (isMarked || isPrecise) && span.Touches(line.Time) {
-				visit(line)
-			}
+			line := DatedEntry{Entry: e, File: name}
+			isDated := line.date(&clock, later)
+			visit(line, isDated)
 		})
+		if !errors.Is(err, fs.ErrNotExist) { // A node need not have written to the file.
+			errs = append(errs, err)
+		}
 	}
+	return errors.Join(errs...)
 }
 
 // maxStampError is how far a line's timestamp may lie outside the period in which the line reached its file.
 const maxStampError = int64(100 * time.Millisecond)
+
+// date sets the time of a line, and reports whether it has one. The first of marks, if any, covers the line.
+func (e *DatedEntry) date(clock *Clock, marks []Mark) bool {
+	stamp, isCoarse, hasStamp := clock.Time(plainLine(e.Text))
+	e.Time = run.Span{Start: int64(stamp), End: int64(stamp)}
+	if isCoarse {
+		e.Time.End += int64(time.Second)
+	}
+	if len(marks) == 0 {
+		return hasStamp
+	}
+
+	e.written = marks[0].Span
+	if isBeforeLoad := e.written.End < 0; isBeforeLoad {
+		e.written.Start = min(int64(clock.From), e.written.End-1)
+	}
+
+	// A fault may have changed the node's clock, so a timestamp counts only if the marks confirm it.
+	if !hasStamp || isCoarse || !e.written.Widen(maxStampError).Contains(int64(stamp)) {
+		e.Time = e.written
+	}
+	return true
+}
+
+// ScanSpan calls visit for each line that the node logged during a span, file by file. It skips the repetitions in a
+// flood of lines, so that visit may be slow.
+func (l Log) ScanSpan(marks []Mark, clock Clock, span run.Span, visit func(DatedEntry)) {
+	var flood floodFilter
+	_ = l.ScanDated(marks, clock, func(line DatedEntry, isDated bool) { // A damaged file still has its first lines.
+		if isDated && span.Touches(line.Time) && !flood.isRepetition(line) {
+			visit(line)
+		}
+	})
+}

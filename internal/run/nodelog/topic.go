@@ -36,11 +36,17 @@ type topicRule struct {
 	match, except func() *regexp.Regexp
 }
 
+const electedPhrase = `(became|becomes?|becoming|am now) (the |a )?(new )?leader\b|election won|won (the )?election` +
+	`|(convert|transition|switch|chang)\w* (\w+ )?to leader\b`
+
 // topicRules are tried in order.
 var topicRules = []topicRule{
 	{
 		topic: TopicTruncation,
-		words: []string{"truncat", "conflict", "suffix", "diverg", "match", "overwrit", "roll", "entries"},
+		words: []string{
+			"truncat", "conflict", "suffix", "diverg", "mismatch", "mis-match", "overwrit", "roll",
+			"discard", "delet", "remov",
+		},
 		match: lazyRegexp(`truncat|log suffix|diverg|conflict.*\b(index|entr|term|log)|(term|log) mis-?match` +
 			`|(overwrit|roll\w* ?back|discard|delet|remov)\w* (\w+ ){0,3}(entries|log\b)`),
 		except: lazyRegexp(`compact|prefix|head\b|snapshot|purg|\b(old|no|nothing)\b`),
@@ -67,9 +73,13 @@ var topicRules = []topicRule{
 	},
 	{
 		topic: TopicElected,
-		words: []string{"leader", "won"},
-		match: lazyRegexp(`(became|become|becoming|am now) (the |a )?leader|election won|won (the )?election` +
-			`|(convert|transition|switch|chang)\w* (\w+ )?to leader`),
+		words: []string{"became", "becom", "am now", "won", "to leader"},
+		match: lazyRegexp(electedPhrase),
+		// A line that denies, awaits or attempts an election says so in the same clause.
+		except: lazyRegexp(`(\b(to|not?|never|cannot|if|unless|until|before|will|would|may|might|can|could|should|must` +
+			`|without|from|(fail|wait|await|tr[yi]|attempt|refus|abort|skip|prevent|avoid)\w*)|n't|\bpre[-_ ]?vote)` +
+			` (\w+ ){0,3}(` + electedPhrase + `)|pre[-_ ]?election` +
+			`|(` + electedPhrase + `)(\?|[=:]? ?(false|failed|aborted|refused|rejected|denied|timed out)\b)`),
 	},
 	{
 		topic: TopicStepDown,

@@ -1,6 +1,7 @@
 package nodelog
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -21,7 +22,10 @@ func TestTopicFollowsTheTermsOfRaft(t *testing.T) {
 		TopicRestore:  {"installed the leader's snapshot", "installed remote snapshot", "snapshot restored at 9"},
 		TopicSnapshot: {"taking a snapshot at applied index 9", "snapshot saved"},
 		TopicVote:     {"granted its vote to n2", "voted for n3 in term 4"},
-		TopicElected:  {"n2 became leader", "won the election with 2 votes"},
+		TopicElected: {
+			"n2 became leader", "won the election with 2 votes", "n1 did not reply, becoming the leader",
+			"become leader of group 7, will not wait", "switching from candidate state; changed role to leader",
+		},
 		TopicStepDown: {"stepping down", "lost leadership"},
 		TopicLogEnd:   {"opened the log, last_index=404"},
 		TopicMembers:  {"new configuration: n1 n2"},
@@ -29,6 +33,9 @@ func TestTopicFollowsTheTermsOfRaft(t *testing.T) {
 			"truncating the prefix of the log", "no entries to truncate", "409 conflict for user 7",
 			"sending snapshot, restored by n2", "granted a pre-vote to n2",
 			"vote not granted", "n2 is the leader", "\tmain.truncateLog()", "no panic handler is set [INFO]",
+			"failed to become leader", "waiting to become the leader", "can't become leader", "n3 never became leader",
+			"waiting until n2 becomes the leader", "has not yet won the election", "pre-vote election won",
+			"becoming leader failed", "election won: false", "refusing the transition to leader", "became leaderless",
 		},
 	} {
 		for _, line := range lines {
@@ -90,12 +97,34 @@ func TestLineIsDatedByItsTimestampOnlyIfTheMarksConfirmIt(t *testing.T) {
 		want  map[int]run.Span // by line number
 	}{
 		"with marks": {marks, map[int]run.Span{2: precise, 3: marks[2].Span, 4: marks[3].Span, 5: marks[4].Span}},
-		"an old run": {nil, map[int]run.Span{2: precise}},
+		"an old run": {nil, map[int]run.Span{2: precise, 3: marks[2].Span}},
 	} {
 		got := map[int]run.Span{}
 		log.ScanSpan(tt.marks, clock, run.Span{Start: 2 * s, End: 8 * s}, func(e DatedEntry) { got[e.LineNumber] = e.Time })
 		if diff := cmp.Diff(tt.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
+	}
+}
+
+func TestFloodOfLinesIsThinnedButKeepsARareLine(t *testing.T) {
+	const floodLines, rareLine = 5000, 4321
+
+	var text strings.Builder
+	for i := 1; i <= floodLines; i++ {
+		if i == rareLine {
+			text.WriteString("12:00:00.4321 truncating the log\n")
+		} else {
+			fmt.Fprintf(&text, "12:00:00.%04d append entries: last_index=%[1]d id=f%[1]x0\n", i)
+		}
+	}
+	log := NewLog(fstest.MapFS{"nodes/n1/stderr.log": {Data: []byte(text.String())}}, "n1")
+	clock := Clock{Zero: time.Date(2026, 2, 7, 12, 0, 0, 0, time.UTC), To: time.Minute}
+	mark := Mark{Span: run.Span{End: 1e9}, Sizes: Position{int64(text.Len())}}
+
+	times := map[int]int64{}
+	log.ScanSpan([]Mark{mark}, clock, mark.Span, func(e DatedEntry) { times[e.LineNumber] = e.Time.Start })
+	if len(times) != maxLinesPerMark+2 || times[rareLine] != 432_100_000 {
+		t.Errorf("%d lines were visited, and the rare one has the time %d", len(times), times[rareLine])
 	}
 }

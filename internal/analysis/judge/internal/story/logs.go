@@ -93,7 +93,7 @@ func (x logExcerpt) steps(c *cluster, s *subject) (steps []run.StoryStep) {
 			log := &run.StoryLog{
 				LogPlace:    run.LogPlace{File: line.File, Line: line.LineNumber},
 				Text:        line.message,
-				IsTimeRough: line.Time.Length() > 0,
+				IsTimeRough: line.IsRough(),
 			}
 			at := line.Time.Start
 			if log.IsTimeRough {
