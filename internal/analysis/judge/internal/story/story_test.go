@@ -330,6 +330,15 @@ var storyCases = []struct {
 		✗ 9.000s n3 has another state than n1,n2 at position 9`,
 	},
 	{
+		"replicas differ when they are read, and not when the load ends",
+		func(r *testRun) {
+			r.events = append(r.events, run.Event{T: 45000 * ms, Type: run.ReplicasRead})
+			r.result.Reason = run.ReplicasDiffer
+			r.result.Why = "replicas differ on 1 of 9 keys"
+		},
+		`✗ 45.000s replicas differ on 1 of 9 keys`,
+	},
+	{
 		"a workload's check has its own words",
 		func(r *testRun) {
 			r.get(1000, "n2", "")

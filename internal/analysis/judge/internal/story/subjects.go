@@ -166,8 +166,11 @@ func subjectOfVerdict(rec *record.Record, res *run.Result) *subject {
 	return s
 }
 
-// timeOfVerdict returns when the expectation of the verdict was missed, or else the end of the load.
+// timeOfVerdict returns when the replicas were read or the expectation was missed, or else the end of the load.
 func timeOfVerdict(rec *record.Record, res *run.Result) int64 {
+	if read, wereRead := rec.LastEvent(run.ReplicasRead); wereRead && res.Reason == run.ReplicasDiffer {
+		return read.T
+	}
 	if i := res.WhyParts.Expectation; i > 0 && res.Expectations[i-1].Since > 0 {
 		return res.Expectations[i-1].Since
 	}
