@@ -165,23 +165,27 @@ func Disagreement(st []Status) (_ ReplicaGroup, found bool) {
 
 func claimsLeadership(s Status) bool { return s.Err == nil && s.Role == RoleLeader }
 
-// leaderOf returns the node that claims leadership in the highest term. If no node does, it returns the leader that the
-// nodes in the highest term report, unless that node denies being the leader. A partitioned or paused leader that has
-// not yet learned of its replacement loses because its term is lower.
+// leaderOf ranks the evidence of who leads. Of the nodes that claim to lead, it returns the one in the highest term,
+// then the one that most nodes name, and then the one whose claim is the latest. So a leader that was cut off or paused
+// loses, even if it never learns of its successor.
+//
+// If no node claims to lead, it returns the leader that the nodes in the highest term name, unless that one denies it.
 func leaderOf(st []Status) (node string, term uint64) {
-	claimed := false
+	votesFor := func(claimant Status) int {
+		return len(namesWhere(st, func(s Status) bool {
+			return s.Err == nil && s.Node != claimant.Node && s.Leader == claimant.Node
+		}))
+	}
+	claims := slices.DeleteFunc(slices.Clone(st), func(s Status) bool { return !claimsLeadership(s) })
+	if len(claims) > 0 {
+		best := slices.MaxFunc(claims, func(a, b Status) int {
+			return cmp.Or(cmp.Compare(a.Term, b.Term), votesFor(a)-votesFor(b), a.ClaimedAfter.Compare(b.ClaimedAfter))
+		})
+		return best.Node, best.Term
+	}
+
 	for _, s := range st {
-		if s.Err != nil {
-			continue
-		}
-		claims := s.Role == RoleLeader
-		switch {
-		case claims && (!claimed || s.Term > term):
-			node = s.Node
-			term = s.Term
-			claimed = true
-		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) &&
-			!deniesLeadership(st, s.Leader, s.Term):
+		if s.Err == nil && s.Leader != "" && (node == "" || s.Term > term) && !deniesLeadership(st, s.Leader, s.Term) {
 			node = s.Leader
 			term = s.Term
 		}

@@ -24,7 +24,7 @@ type leaderState struct {
 	lastLeader     string // like leader, but kept while there is none
 	lastTerm       uint64 // likewise
 	hasSteppedDown bool   // since it last led, lastLeader has answered that it does not
-	leaderLife     int    // the [Status.ProbedLife] in which lastLeader last claimed to lead; 0 if unknown
+	claimCount     int    // the [Status.ClaimCount] of lastLeader's latest claim
 
 	elections *run.LeaderTracker // has observed all states so far; nil before the first
 	// hasTermGoneBack is set for the first leader after the nodes have lost their terms, as with their disks.
@@ -55,11 +55,11 @@ func (s leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	now.hasSteppedDown = now.leader == "" && (s.hasSteppedDown || slices.ContainsFunc(g.Statuses, deniesLeading))
 
 	if now.lastLeader == s.lastLeader {
-		now.leaderLife = s.leaderLife
+		now.claimCount = s.claimCount
 	}
 	for _, status := range g.Statuses {
 		if status.Node == now.leader && claimsLeadership(status) {
-			now.leaderLife = status.ProbedLife
+			now.claimCount = status.ClaimCount
 		}
 	}
 
@@ -105,8 +105,38 @@ func (s leaderState) isReelectionAfter(prev leaderState) bool {
 		return true
 	}
 
-	hasRestarted := prev.leaderLife != 0 && s.leaderLife != prev.leaderLife
-	return s.term == 0 && (prev.hasSteppedDown || hasRestarted) && s.leader == prev.lastLeader
+	hasClaimedAgain := prev.claimCount != 0 && s.claimCount != prev.claimCount
+	return s.term == 0 && (prev.hasSteppedDown || hasClaimedAgain) && s.leader == prev.lastLeader
+}
+
+// rivals returns the nodes that claim to be the only leader, and rank below it.
+func (s leaderState) rivals() []string {
+	if s.leader == "" {
+		return nil
+	}
+	return slices.DeleteFunc(s.Rivals(), func(node string) bool { return node == s.leader })
+}
+
+// eventsAfter returns the events that record the changes since prev.
+func (s leaderState) eventsAfter(prev leaderState, data run.LeaderData) (events []run.Event) {
+	isSameTerm := s.leader == "" || (s.term == prev.term && !s.isReelectionAfter(prev))
+	recordedRivals := prev.rivals()
+
+	if !slices.Equal(s.leaders(), prev.leaders()) || !isSameTerm {
+		change := data
+		change.Reelected = s.isReelectionAfter(prev)
+		e := run.Event{Type: run.LeaderChanged, Node: s.leader, Data: run.Pack(change)}
+		if s.allowsManyLeaders() {
+			e.Nodes = s.Leaders()
+		}
+		events = append(events, e)
+		recordedRivals = nil
+	}
+
+	if !slices.Equal(s.rivals(), recordedRivals) {
+		events = append(events, run.Event{Type: run.RivalsChanged, Node: s.leader, Nodes: s.rivals(), Data: run.Pack(data)})
+	}
+	return events
 }
 
 // recordLeaders derives each replica group's leader from st and stores it. It emits an event for each change.
@@ -130,26 +160,29 @@ func (c *Cluster) recordLeaders(st []Status) {
 		if now.conflictReported && !was.conflictReported {
 			events = append(events, run.Event{Type: run.Note, Text: "leader     " + g.Views() + g.In()})
 		}
-		isSameTerm := now.leader == "" || (now.term == was.term && !now.isReelectionAfter(was))
-		if slices.Equal(now.leaders(), was.leaders()) && isSameTerm {
-			continue
-		}
-		d := run.LeaderData{Term: now.term, Reelected: now.isReelectionAfter(was), Claimed: now.isClaimed()}
+
+		d := run.LeaderData{Term: now.term, Claimed: now.isClaimed()}
 		if len(groups) > 1 {
 			d.Shard = &i
 		}
 		if g.Set != "" {
 			d.Set = g.Name
 		}
-		e := run.Event{Type: run.LeaderChanged, Node: now.leader, Data: run.Pack(d)}
-		if g.allowsManyLeaders() {
-			e.Nodes = g.Leaders()
-		}
-		events = append(events, e)
+		events = append(events, now.eventsAfter(was, d)...)
 	}
 	c.mu.Unlock()
 	for _, e := range events {
 		c.emit(e)
+	}
+}
+
+// RecordTakeover adds the evidence that successor has acknowledged a write while the leader was cut off or paused. That
+// decides between two nodes that have never withdrawn their claims, and report no terms.
+func (c *Cluster) RecordTakeover(leader, successor string) {
+	old, isOldKnown := c.Node(leader)
+	next, isNextKnown := c.Node(successor)
+	if isOldKnown && isNextKnown {
+		next.claim.supersede(&old.claim)
 	}
 }
 

@@ -29,6 +29,7 @@ type Node struct {
 	numDedicatedCPUs int
 
 	instance Instance
+	claim    claimAge
 
 	// probeIP is the fixed address at which network faults are verified. It is set only with [Config.NewAddresses].
 	probeIP netip.Addr

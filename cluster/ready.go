@@ -94,3 +94,13 @@ func IsStopped(ctx context.Context, name string) bool {
 		return ok && stopped.name == name
 	}
 }
+
+type freshRolesKey struct{}
+
+// WithFreshRoles returns a context in which a target does not answer a status query from an old run of a costly probe.
+func WithFreshRoles(ctx context.Context) context.Context {
+	return context.WithValue(ctx, freshRolesKey{}, true)
+}
+
+// WantsFreshRoles reports whether ctx comes from [WithFreshRoles].
+func WantsFreshRoles(ctx context.Context) bool { return ctx.Value(freshRolesKey{}) != nil }

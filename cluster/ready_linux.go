@@ -226,7 +226,7 @@ func (n *Node) pollStatus(ctx context.Context, interval time.Duration, stable fu
 			queryCtx, cancel := context.WithTimeoutCause(ctx, statusTimeout, errNoResponse)
 			defer cancel()
 			inTime := context.AfterFunc(queryCtx, func() { report(Status{Node: n.name, Err: errNoResponse}) })
-			if st := n.callStatus(queryCtx, n.Target().Status); inTime() {
+			if st := n.callStatus(queryCtx, targetStatus); inTime() {
 				report(st)
 			}
 		})
@@ -365,7 +365,17 @@ var errNoResponse = errors.New("no response")
 
 // status queries the node's program for its status, for at most statusTimeout.
 func (n *Node) status(ctx context.Context) Status {
-	return n.withGroupInfo(n.queryWithTimeout(ctx, n.Target().Status))
+	return n.withGroupInfo(n.queryWithTimeout(ctx, targetStatus))
+}
+
+// targetStatus returns the target's answer about a node, with the age of its claim to lead.
+func targetStatus(ctx context.Context, n *Node) (Status, error) {
+	life, sentAt := n.Lives(), time.Now()
+	st, err := n.Target().Status(ctx, n)
+	if err == nil {
+		st.ClaimedAfter = n.claim.observe(st, life, sentAt)
+	}
+	return st, err
 }
 
 // withGroupInfo returns st with the node's group, replica set and leadership filled in.

@@ -18,7 +18,7 @@ const SelectorWords = "n1 (or n1,n2), all, leader, follower, one follower, follo
 //	n3 | n1,n2        these nodes, whatever their role
 //	proxy             all nodes of the [Group] or replica set with this name
 //	all               every serving node
-//	leader            the leader in the highest term, or a random one of many; an error if there is none
+//	leader            the leader in the highest term or with the latest claim, or a random one of many
 //	leaders           every leader of every replica set and shard
 //	follower          a random follower; also "one follower"
 //	followers         every node that reports being a follower

@@ -33,9 +33,11 @@ type Status struct {
 	RoleAnswer string
 	// RoleAssumed is set if Role is follower only for lack of a proper reply, which an overloaded leader may send too.
 	RoleAssumed bool
-	// ProbedLife is the node's [Node.Lives] if Role comes from a probe that reports no term, and otherwise 0. A leader
-	// that has restarted must have been elected again.
-	ProbedLife int
+	// ClaimCount rises whenever a leader must have been elected again, as after a restart. It is 0 if that is unknown.
+	// Only a probe without a term needs it.
+	ClaimCount int
+	// ClaimedAfter is the last time at which the node is known not to have led. The cluster sets it.
+	ClaimedAfter time.Time
 	// Absent is true if the node holds no copy of the shard. The node then names the leader, but has no role and no
 	// applied index.
 	Absent bool

@@ -63,6 +63,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checksWithDefaults(), WorkDir: full.WorkDir,
 	}
 	p.NeedsFailover = full.Timeline.NeedsFailover
+	p.ToleratesFollowerLoss = full.Timeline.ToleratesFollowerLoss
 	p.Target.Warnings = full.Target.Warnings
 	if p.SHA256 == "" {
 		p.SHA256 = hashScenarioValue(full)

@@ -26,9 +26,11 @@ type Timeline struct {
 	Load   []LoadEntry `json:",omitempty"` // temporary changes of the client load, such as bursts
 	Repeat *Repeat     `json:",omitempty"` // how to repeat the faults, load entries and actions; nil to run them once
 
-	// NeedsFailover claims that the store tolerates the loss of one node. A run is inconclusive if no outage of the
-	// leader ends in a failover, and fails if the store hangs while only one follower is away.
+	// NeedsFailover makes a run inconclusive unless an outage of the leader ends in a failover. It implies
+	// ToleratesFollowerLoss.
 	NeedsFailover bool `json:",omitempty"`
+	// ToleratesFollowerLoss claims that the store serves while one follower is away.
+	ToleratesFollowerLoss bool `json:",omitempty"`
 
 	// Steered lets the load tool request the faults and actions while it runs, for at most TimeLimit. The other fields
 	// must then be empty.
@@ -64,10 +66,12 @@ func timelineSpec(t *Timeline, w *Workload) *spec.Spec {
 			},
 		}),
 		spec.Optional("repeat", repeatSpec(&t.Repeat)),
-		spec.Optional("needs_failover", spec.Bool("claims that the store tolerates the loss of one node. A run is "+
-			"inconclusive if its faults stop the leader or cut it off, and no other node ever takes over. It fails "+
-			"if the store hangs while only one follower is away (default false)",
+		spec.Optional("needs_failover", spec.Bool("makes a run inconclusive unless an outage of the leader ends in a "+
+			"failover. It implies `tolerates_follower_loss` (default false)",
 			func(v bool) { t.NeedsFailover = v })),
+		spec.Optional("tolerates_follower_loss", spec.Bool("claims that the store serves while one follower is down "+
+			"or cut off. A hang in that time fails the run (default false)",
+			func(v bool) { t.ToleratesFollowerLoss = v })),
 		spec.Optional("steered", spec.Bool("lets the load tool in `workload.command`, such as your own test, request "+
 			"the faults and actions at the URL in BROWNOUT_CONTROL. The tool runs once, and the run ends with it. An "+
 			"exit code other than 0 fails the run", func(v bool) { t.Steered = v })),

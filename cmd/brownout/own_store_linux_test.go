@@ -62,7 +62,7 @@ func TestLiveLeaderIsFoundWithoutAStatusPage(t *testing.T) {
 			}
 
 			var leaders []string
-			for _, e := range run.LeaderEvents(events) {
+			for _, e := range run.LeadershipOf(events) {
 				if e.Node != "" {
 					leaders = append(leaders, fmt.Sprint(e.Node, " ", e.Term))
 				}

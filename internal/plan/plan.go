@@ -50,6 +50,8 @@ type Plan struct {
 	// NeedsFailover is set if the run proves nothing unless an outage of the leader ends in a failover. The store must
 	// then also serve while one follower is away.
 	NeedsFailover bool `json:"needs_failover,omitempty"`
+	// ToleratesFollowerLoss makes only that second claim.
+	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
 
 	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
 	RecordCalls bool `json:"record_calls,omitempty"`

@@ -45,6 +45,8 @@ const (
 	// LeaderChanged records that Node is the new leader, or that there is no leader if Node is "". Data is a
 	// [LeaderData].
 	LeaderChanged EventType = "leader"
+	// RivalsChanged records that Nodes, which may be none, claim to lead although Node does. Data is a [LeaderData].
+	RivalsChanged EventType = "leader.rivals"
 	NodeStarted   EventType = "node.started" // NodeStarted records that the process of Node was started.
 	NodeReady     EventType = "node.ready"   // NodeReady records that Node became ready.
 	// NodeExited records that the process of Node exited. Text is the cause, Tail is the end of the log, and Data is an

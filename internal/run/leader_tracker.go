@@ -1,32 +1,8 @@
 package run
 
 import (
-	"cmp"
 	"maps"
-	"slices"
 )
-
-// A LeaderEvent is the content of a [LeaderChanged] event.
-type LeaderEvent struct {
-	At           int64
-	Node         string // "" if no node was seen to lead
-	Shard        int
-	Term         uint64
-	AllLeaders   []string // all leaders, if the replica set has several
-	IsReelection bool     // see [LeaderData.Reelected]
-	IsOwnClaim   bool     // see [LeaderData.Claimed]
-}
-
-// NewLeaderEvent returns the content of a [LeaderChanged] event whose data is valid.
-func NewLeaderEvent(e Event) LeaderEvent {
-	data, _ := Unpack[LeaderData](e)
-	event := LeaderEvent{At: e.T, Node: e.Node, Term: data.Term, AllLeaders: e.Nodes, IsReelection: data.Reelected}
-	event.IsOwnClaim = data.Claimed
-	if data.Shard != nil {
-		event.Shard = *data.Shard
-	}
-	return event
-}
 
 // A LeaderTracker decides which events are elections. A leader stays until it steps down or another node leads, so one
 // that only missed some probes is not a new leader when it answers again. Meanwhile, a node that lags may report an
@@ -98,35 +74,6 @@ func (t *LeaderTracker) Observe(event LeaderEvent) (newLeaders int, isFirst bool
 		return 0, false
 	}
 	return 1, !hasPrevious
-}
-
-// Elections returns the events with which a node began to lead, apart from each shard's first leader. An event occurs
-// once for each such node.
-func Elections(events []LeaderEvent) (elections []LeaderEvent) {
-	var tracker LeaderTracker
-	for _, event := range events {
-		if newLeaders, isFirst := tracker.Observe(event); !isFirst {
-			elections = append(elections, slices.Repeat([]LeaderEvent{event}, newLeaders)...)
-		}
-	}
-	return elections
-}
-
-// LeaderEvents returns the content of the [LeaderChanged] events, without the outdated ones of older runs.
-func LeaderEvents(events []Event) (leaders []LeaderEvent) {
-	for _, e := range events {
-		if e.Type == LeaderChanged {
-			leaders = append(leaders, NewLeaderEvent(e))
-		}
-	}
-	slices.SortStableFunc(leaders, func(a, b LeaderEvent) int { return cmp.Compare(a.At, b.At) })
-
-	var tracker LeaderTracker
-	return slices.DeleteFunc(leaders, func(event LeaderEvent) bool {
-		isOutdated := tracker.IsOutdated(event)
-		tracker.Observe(event)
-		return isOutdated
-	})
 }
 
 // IsFailover observes the next event of any type, and reports whether a change of leaders may have lost writes with it.

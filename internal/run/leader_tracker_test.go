@@ -34,7 +34,7 @@ func TestElectionsAreThoseOfTheStoresLog(t *testing.T) {
 		{"no terms", "n1:0! n2:0! n1:0! : n1:0! n1:0!^", "n2 n1 n1"},
 	} {
 		var elected []string
-		for _, election := range Elections(LeaderEvents(leaderEventsOf(tt.events))) {
+		for _, election := range LeadershipOf(leaderEventsOf(tt.events)).Elections() {
 			elected = append(elected, election.Node)
 		}
 

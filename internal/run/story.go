@@ -103,7 +103,7 @@ type Role string
 const (
 	RoleLeader       Role = "leader"
 	RoleNextLeader   Role = "next_leader"   // the probe saw it lead just after the reply
-	RoleLoggedLeader Role = "logged_leader" // it has logged its election, which the probe has not seen
+	RoleLoggedLeader Role = "logged_leader" // only in stored results: it had logged an election
 	RoleLastLeader   Role = "last_leader"   // it led when it was last probed, but may have stepped down
 	RoleFormerLeader Role = "former_leader" // the predecessor of the leader, which may not know of that yet
 	RoleFollower     Role = "follower"

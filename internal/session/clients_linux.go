@@ -57,9 +57,8 @@ func newGeneratedLoad(ctx context.Context, s *session) (*generatedLoad, error) {
 	if entry.Replicas || s.readsReplicas {
 		g.SetLeaderLookup(testbed.NewLeaderLookup(s.cluster))
 	}
-	if g.usesClientPrograms || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
-		go g.sendRoleChanges()
-	}
+	g.OnTakeover(s.cluster.RecordTakeover)
+	go g.sendRoleChanges()
 	return g, nil
 }
 

@@ -45,8 +45,8 @@ func WatchFormation(p *plan.Plan, c *cluster.Cluster) *Formation {
 	return &Formation{TrafficMeter: StartTrafficMeter(c), plan: p, needsLeader: p.SelectsRoles()}
 }
 
-// ConfirmLeaders tests the leaders that were inferred from logs or from writes, and that there is a leader if the plan
-// needs one. Its error is a [program.UnknownLeaderError] or a [NoClusterError], unless ctx ends.
+// ConfirmLeaders tests the leaders that were inferred from logs, writes or numbers, and that there is a leader if the
+// plan needs one. Its error is a [program.UnknownLeaderError] or a [NoClusterError], unless ctx ends.
 func (f *Formation) ConfirmLeaders(ctx context.Context) error {
 	layout := f.plan.Target.Layout()
 	for _, set := range layout.Sets() {
@@ -79,8 +79,8 @@ func (f *Formation) ReconfirmLeaders(ctx context.Context) error {
 // confirmLeaderOf tests the inferred leader of n's replica set.
 func (f *Formation) confirmLeaderOf(ctx context.Context, n *cluster.Node) error {
 	doubt := program.ConfirmLeader(ctx, n)
-	if doubt == nil {
-		return nil
+	if doubt == nil { // The answers may have another meaning now.
+		return f.cluster.WaitReady(ctx)
 	}
 
 	if !f.needsLeader && !program.DeclaresLeader(n) { // The run goes on without roles.

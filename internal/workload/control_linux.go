@@ -53,6 +53,8 @@ type controlReply struct {
 
 	LeaderQueryNode string `json:"role_of,omitempty"` // asks the supervisor to query this node for the leader
 	QueryID         int64  `json:"question,omitempty"`
+
+	Takeover *Takeover `json:"takeover,omitempty"`
 }
 
 // sentinelCodes assigns a code to each error that callers in the supervisor can match with [errors.Is]. More specific

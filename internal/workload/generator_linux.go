@@ -44,6 +44,7 @@ type Generator struct {
 	runCallID    int64       // the id of the pending "run" call, or 0
 	hangTimer    *time.Timer // ends a run that hangs
 	leaderOf     LeaderOf
+	onTakeover   func(leader, successor string) // may be nil
 	onKeys       func(KeyProgress)
 }
 
@@ -148,6 +149,9 @@ func (g *Generator) readReplies() {
 		}
 		if a.LeaderQueryNode != "" {
 			go g.answerLeaderQuery(g.leaderOf, a.LeaderQueryNode, a.QueryID)
+		}
+		if a.Takeover != nil && g.onTakeover != nil {
+			g.onTakeover(a.Takeover.Leader, a.Takeover.Successor)
 		}
 		if a.Violation != nil {
 			select {

@@ -50,6 +50,12 @@ type tenure struct {
 	abandon context.CancelFunc
 }
 
+// A Takeover is a node's first acknowledged write while the leader is cut off or paused.
+type Takeover struct {
+	Leader    string `json:"leader"`
+	Successor string `json:"successor"`
+}
+
 type nodeShard struct {
 	node  string
 	shard int
@@ -125,6 +131,9 @@ func (l *load) noteLeaderWrite(write *history.Op) {
 		t.keepAlive(write.Return, len(r.current))
 		r.askPredecessor(t, write.Key)
 	case write.Call >= t.since+int64(minTenure):
+		if l.spec.onTakeover != nil && slices.Contains(r.severed, t.node) {
+			go l.spec.onTakeover(Takeover{Leader: t.node, Successor: replica.node})
+		}
 		t.end()
 		t.dismissPredecessor()
 		successor := l.beginTenure(replica, shard, write.Key)

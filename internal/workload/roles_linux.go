@@ -26,6 +26,13 @@ func (g *Generator) SetLeaderLookup(leaderOf LeaderOf) {
 	g.leaderOf = leaderOf
 }
 
+// OnTakeover sets the function that is told of each [Takeover]. It must not block.
+func (g *Generator) OnTakeover(record func(leader, successor string)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.onTakeover = record
+}
+
 // SetNodes sends the current nodes and their roles to the load generator, whose clients get them from [Cluster.Nodes].
 func (g *Generator) SetNodes(nodes []Node) {
 	_, _, _ = g.send(controlCall{Verb: "nodes", Nodes: nodes}) // an error means that the generator has already exited

@@ -130,6 +130,7 @@ func (s *service) serve() error {
 		if c.Spec != nil {
 			s.nodes.Store(&c.Spec.Nodes)
 			c.Spec.nodes = func() []Node { return *s.nodes.Load() }
+			c.Spec.onTakeover = func(t Takeover) { s.send(controlReply{Takeover: &t}) }
 		}
 		if a, ok := s.handleControl(c); ok {
 			s.send(a)

@@ -55,9 +55,10 @@ type Spec struct {
 
 	AddressesMayChange bool `json:"new_addresses,omitempty"` // a node may restart with a different address
 
-	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
-	nodes    func() []Node // see [Cluster.Nodes]; set in the load generator's process
-	shared   *SharedState  // set by the pool
+	leaderOf   LeaderOf       // see [Cluster.LeaderOf]; set in the load generator's process
+	nodes      func() []Node  // see [Cluster.Nodes]; set in the load generator's process
+	onTakeover func(Takeover) // set in the load generator's process
+	shared     *SharedState   // set by the pool
 }
 
 // A Route describes how to reach nodes other than the endpoints of a load.

@@ -333,14 +333,7 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 	several := cluster.Shards(st) > 1
 	var changes []string
 	for _, w := range holders {
-		leader := ""
-		term := w.term
-		for _, s := range leadershipRivals(w.node, cluster.Shard(st, w.shard)) {
-			if s.Err == nil && s.Role == "leader" && (s.Term > term || (leader == "" && s.Term == term)) {
-				leader = s.Node
-				term = s.Term
-			}
-		}
+		leader, term := claimantSince(w.term, leadershipRivals(w.node, cluster.Shard(st, w.shard)))
 		shardSuffix := ""
 		if several {
 			shardSuffix = fmt.Sprintf(" of shard %d", w.shard)
@@ -355,6 +348,17 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 		}
 	}
 	return strings.Join(changes, "; ")
+}
+
+// claimantSince returns the leader among st if it claims to lead, in minTerm or a later one. Otherwise it returns "".
+func claimantSince(minTerm uint64, st []cluster.Status) (leader string, term uint64) {
+	leaders := cluster.ReplicaGroup{Statuses: st}.Leaders()
+	for _, s := range st {
+		if slices.Contains(leaders, s.Node) && s.Err == nil && s.Role == cluster.RoleLeader && s.Term >= minTerm {
+			return s.Node, s.Term
+		}
+	}
+	return "", 0
 }
 
 // leadershipRivals returns the statuses of a node and of the nodes that compete with it for the same leadership.

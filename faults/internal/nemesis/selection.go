@@ -114,7 +114,7 @@ func (n *Nemesis) newMeter(l *faultRun, site fault.Site) (fault.Meter, error) {
 // election may be in progress, so it retries until the deadline.
 func (n *Nemesis) resolvePlacement(ctx context.Context, l *faultRun, deadline dueTimeFunc) (*placement, error) {
 	for {
-		st := n.statusesFor(ctx, l)
+		st := n.freshStatusesFor(ctx, l)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -129,6 +129,14 @@ func (n *Nemesis) resolvePlacement(ctx context.Context, l *faultRun, deadline du
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// freshStatusesFor is like statusesFor, but does not select a role by a cached answer, which a deposed leader may have.
+func (n *Nemesis) freshStatusesFor(ctx context.Context, l *faultRun) []cluster.Status {
+	if dependsOnRoles(l.Fault) {
+		ctx = cluster.WithFreshRoles(ctx)
+	}
+	return n.statusesFor(ctx, l)
 }
 
 // place applies a fault's selectors. Each call restarts the same random stream, so the same roles select the same nodes.
@@ -148,7 +156,7 @@ func (n *Nemesis) reselect(
 	recent := before.statuses
 	if due()-n.clock.Now() > baselineLeadTime {
 		n.sleepUntil(ctx, func() time.Duration { return due() - baselineLeadTime })
-		recent = n.statusesFor(ctx, l)
+		recent = n.freshStatusesFor(ctx, l)
 	}
 	n.sleepUntil(ctx, due)
 

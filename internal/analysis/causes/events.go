@@ -23,7 +23,7 @@ type runEvents struct {
 func readEvents(fsys fs.FS) *runEvents {
 	all, _ := run.ReadEvents(fsys) // The error is ignored, because package diagnose reports a damaged events file.
 	out := &runEvents{clock: nodelog.NewClock(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
-	for _, election := range run.Elections(run.LeaderEvents(all)) {
+	for _, election := range run.LeadershipOf(all).Elections() {
 		instant := run.Span{Start: election.At, End: election.At}
 		out.leaderChanges = append(out.leaderChanges, storeActivity{Span: instant, node: election.Node})
 	}

@@ -105,12 +105,8 @@ func (sr syntheticRun) observations() *Observations {
 			}
 			n[name] = s
 		}
-		role := &series{}
-		for at := int64(0); at <= runEnd; at += 1e8 {
-			role.add(at, map[string]float64{"n1": 2}[node])
-		}
-		n["runtime.raft_role"] = role
 	}
+	o.leaders = run.Leadership{{Node: "n1"}}
 	return o
 }
 
@@ -269,9 +265,8 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 		"named disk@n2 leader": {faultRates: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, writeDelay: 20e6},
 	} {
 		o := w.observations().limitTo(run.Span{Start: 0, End: 2 * faultStart})
-		o.leaderEvents = []run.Event{{Node: "n1"}, {T: handover, Node: "n2"}}
+		o.leaders = run.Leadership{{Node: "n1"}, {At: handover, Node: "n2"}}
 		for _, node := range []string{"n1", "n2", "n3"} {
-			delete(o.nodes[node], "runtime.raft_role")
 			waited, calls, n := &series{isCounter: true}, &series{isCounter: true}, 0.0
 			for at := int64(0); at <= runEnd; at += 1e8 {
 				waited.add(at, n*1e6)
@@ -286,18 +281,14 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 	}
 }
 
-// Without the raft_role metric, leader events take precedence over traffic in deciding the roles, and a single node has
-// no role.
-func TestNodeRolesAreInferredWithoutRaftRoleMetric(t *testing.T) {
+// The record of leadership takes precedence over traffic, and a single node has no role.
+func TestNodeRolesAreTakenFromTheRecord(t *testing.T) {
 	o := syntheticRun{faultRates: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, writeDelay: 20e6}.observations()
-	for _, n := range o.nodes {
-		delete(n, "runtime.raft_role")
-	}
-	o.leaderEvents = []run.Event{{Node: "n1"}, {T: faultStart / 2, Node: "n2"}}
+	o.leaders = run.Leadership{{Node: "n1"}, {At: faultStart / 2, Node: "n2"}}
 	if got := formatDiagnosis(o.diagnoseAndCheck(t, Options{})); got != "named disk@n2 leader" {
 		t.Error(got)
 	}
-	o.leaderEvents, o.nodes = nil, map[string]nodeMetrics{"n2": o.nodes["n2"]}
+	o.leaders, o.nodes = nil, map[string]nodeMetrics{"n2": o.nodes["n2"]}
 	if got := formatDiagnosis(o.diagnoseAndCheck(t, Options{})); got != "named disk@n2 " {
 		t.Errorf("alone: %s", got)
 	}

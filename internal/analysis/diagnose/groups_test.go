@@ -23,10 +23,7 @@ func TestRoleOfNonReplicaNodeIsNameOfItsNodeGroup(t *testing.T) {
 }
 
 func TestLeaderOfAnyShardHasLeaderRole(t *testing.T) {
-	leads := func(node string, shard int) run.Event {
-		return run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Shard: &shard})}
-	}
-	o := &Observations{leaderEvents: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
+	o := &Observations{leaders: run.Leadership{{Node: "n3"}, {Node: "n1"}, {Node: "n2", Shard: 1}}}
 	for node, want := range map[string]string{"n1": roleLeader, "n2": roleLeader, "n3": roleFollower} {
 		if got := o.role(node, run.Span{Start: 1, End: 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)

@@ -197,8 +197,8 @@ func TestFollowerRTTIsIgnoredIfItExceedsClientLatency(t *testing.T) {
 		{"the leadership moved", "n1", "n2", 1e6, 9e6},
 		{"a follower", "n2", "n1", 1e6, 9e6},
 	} {
-		p := linkedPeriod(metricsByNode{tt.leaderDuring: {"runtime.raft_role": gaugeFrom(1e9, 2)}},
-			statsByLink{{"n1", "n2"}: {baseRTT: 4e6, queueDelay: 5e6}})
+		p := linkedPeriod(nil, statsByLink{{"n1", "n2"}: {baseRTT: 4e6, queueDelay: 5e6}})
+		p.observed.leaders = run.Leadership{{Node: tt.leaderDuring}}
 		p.latency = tt.latency
 		want := measurement{known: true, value: 9e6, wait: tt.wantWait, utilization: 0.5}
 		assertEqual(t, tt.name, readPeerRTT(nodePeriod{p, tt.node}), want)

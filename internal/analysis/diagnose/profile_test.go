@@ -130,7 +130,7 @@ func TestCallIsUnderAMutexOnlyInTheFunctionThatLocksIt(t *testing.T) {
 }
 
 func TestOnlyTheKnownLeaderOfAReplicatedStoreIsToldToMove(t *testing.T) {
-	elected := &Observations{leaderEvents: []run.Event{{}}}
+	elected := &Observations{leaders: run.Leadership{{}}}
 	alone := clusterBreakdown(1, nil)
 	alone.nodeNames = slices.Clip(alone.nodeNames[:1])
 	for _, tt := range []struct {

@@ -20,9 +20,9 @@ import (
 type Observations struct {
 	ops              []packedOp // sorted by scheduled start time
 	nodes            map[string]nodeMetrics
-	locations        map[codeLocation]*series   // thread time at each code location, from the stack samples
-	statements       map[statementKey]*series   // time in each SQL statement, from the stack samples
-	leaderEvents     []run.Event                // leader change events, in time order
+	locations        map[codeLocation]*series // thread time at each code location, from the stack samples
+	statements       map[statementKey]*series // time in each SQL statement, from the stack samples
+	leaders          run.Leadership
 	stalls           map[string][]run.StallData // periods in which each node was down, stopped, frozen or unreachable
 	restarts         map[string][]restart       // of each node, in time order
 	nonReplicaGroups map[string]string          // the group of each node that is not a replica, by node name
@@ -63,7 +63,7 @@ var usedMetrics = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some
 	runtime.codec_decode_count runtime.codec_decode_ns runtime.codec_encode_count runtime.codec_encode_ns
 	runtime.downstream_wait_count runtime.downstream_wait_ns runtime.gc_cpu_ns runtime.gc_pause_ns
 	runtime.lock_apply_hold_count runtime.lock_apply_hold_ns runtime.lock_apply_wait_count runtime.lock_apply_wait_ns
-	runtime.lock_read_wait_count runtime.lock_read_wait_ns runtime.raft_role
+	runtime.lock_read_wait_count runtime.lock_read_wait_ns
 	sched.busiest_run_ns sched.cpus sched.gc_run_ns sched.run_ns sched.stopped sched.wait_ns
 	tcp.client_lost tcp.client_received_bytes tcp.client_retrans tcp.client_segments tcp.client_sent_bytes
 	tcp.interface_received_bytes tcp.interface_sent_bytes
@@ -184,6 +184,7 @@ func (o *Observations) readEvents(fsys fs.FS) error {
 	}
 	o.stalls = map[string][]run.StallData{}
 	o.readRestarts(events)
+	o.leaders = run.LeadershipOf(events).Known()
 	o.nonReplicaGroups = map[string]string{}
 	members := memberships(events)
 	ended := false
@@ -198,10 +199,6 @@ func (o *Observations) readEvents(fsys fs.FS) error {
 		}
 		if e.Type == run.NonReplica {
 			o.nonReplicaGroups[e.Node] = e.Group
-		}
-		// Ignore events that name no leader: a leader that briefly fails to respond is still the leader.
-		if e.Type == run.LeaderChanged && e.Node != "" {
-			o.leaderEvents = append(o.leaderEvents, e)
 		}
 		if e.Type != run.NodeStalled {
 			continue

@@ -94,7 +94,7 @@ func TestEventLogYieldsWorkloadEndLeaderAndNonReplicaNodes(t *testing.T) {
 	o := observedEvents(t, leader, leaderEventAt(2, ""),
 		run.Event{T: 3, Type: run.NonReplica, Node: "n3", Group: "proxy"}, loadEndedAt(5), ready)
 	assertEqual(t, "end of the load", o.loadEndTime, 5)
-	assertEqual(t, "leader events", len(o.leaderEvents), 1)
+	assertEqual(t, "leader events", len(o.leaders), 1)
 	assertEqual(t, "leader", o.leaderIn(run.Span{Start: 3, End: 9}), "n1")
 	assertEqual(t, "groups", o.nonReplicaGroups, map[string]string{"n3": "proxy"})
 	assertEqual(t, "end of the last of two loads", observedEvents(t, loadEndedAt(5), loadEndedAt(7), ready).loadEndTime, 7)
@@ -215,5 +215,5 @@ func TestLoadingARunReadsOperationsMetricsStacksRequestsAndEvents(t *testing.T) 
 	assertEqual(t, "nodes", o.storeNodes(), scriptedNodes)
 	assertEqual(t, "GC stacks", o.nodes["n1"]["on.gc"].valuesIn(0, 2e9), []float64{0.5, 0.5})
 	assertEqual(t, "requests", o.requests, []run.RequestSample{{T: 7, Node: "n1"}})
-	assertEqual(t, "leader events", len(o.leaderEvents), 1)
+	assertEqual(t, "leader events", len(o.leaders), 1)
 }

@@ -68,8 +68,8 @@ func (l *LiveBuffer) AddStacks(stacks []run.StackSample) {
 
 // RecordLeader records that node was the leader at the given time. An empty node is ignored.
 func (l *LiveBuffer) RecordLeader(node string, at int64) {
-	if n := len(l.observed.leaderEvents); node != "" && (n == 0 || l.observed.leaderEvents[n-1].Node != node) {
-		l.observed.leaderEvents = append(l.observed.leaderEvents, run.Event{T: at, Node: node})
+	if n := len(l.observed.leaders); node != "" && (n == 0 || l.observed.leaders[n-1].Node != node) {
+		l.observed.leaders = append(l.observed.leaders, run.LeaderEvent{At: at, Node: node})
 	}
 }
 
@@ -89,8 +89,8 @@ func (l *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
 
 	l.retireOldData()
 	l.slowdowns = slices.DeleteFunc(l.slowdowns, func(f *finding) bool { return f.End+baselineMargin < o.recentStart })
-	for len(o.leaderEvents) > 1 && o.leaderEvents[1].T <= o.start {
-		o.leaderEvents = o.leaderEvents[1:]
+	for len(o.leaders) > 1 && o.leaders[1].At <= o.start {
+		o.leaders = o.leaders[1:]
 	}
 	return d, true
 }

@@ -14,6 +14,7 @@ func TestContinuousDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) 
 	follower := scriptedRun{seconds: 110, calls: []scriptedCalls{{fault, "n2", fsyncCalls, 8e6}}}
 	for node, r := range map[string]scriptedRun{"n1": slowLeaderDisk(110, fault), "n2": follower} {
 		buffer := NewLiveBuffer()
+		buffer.RecordLeader("n1", 0)
 		samples, ops := r.samples(), r.ops()
 		for now := 1; now <= 110; now++ {
 			buffer.Add(samples[24*(now-1):24*now], ops[50*(now-1):50*now])
@@ -51,7 +52,7 @@ func TestContinuousDiagnosisRecordsTheLeaderOnlyWhenItChanges(t *testing.T) {
 	for at, node := range []string{"", "n1", "n1", "", "n2"} {
 		r.RecordLeader(node, int64(at))
 	}
-	assertEqual(t, "events", r.observed.leaderEvents, []run.Event{{T: 1, Node: "n1"}, {T: 4, Node: "n2"}})
+	assertEqual(t, "events", r.observed.leaders, run.Leadership{{At: 1, Node: "n1"}, {At: 4, Node: "n2"}})
 }
 
 func TestContinuousDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
@@ -128,5 +129,5 @@ func TestCurrentLeaderIsRememberedAfterOldSamplesAreDiscarded(t *testing.T) {
 	r.RecordLeader("n2", 0)
 	r.RecordLeader("n1", 5e9)
 	r.Now(Options{})
-	assertEqual(t, "leaders", r.observed.leaderEvents, []run.Event{{T: 5e9, Node: "n1"}})
+	assertEqual(t, "leaders", r.observed.leaders, run.Leadership{{At: 5e9, Node: "n1"}})
 }

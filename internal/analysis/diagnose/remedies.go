@@ -139,7 +139,7 @@ func (o *Observations) withLeaderRemedy(s run.Suspect, a *timeBreakdown) run.Sus
 	distanceIsIrrelevant := s.Culprit == run.CulpritNetwork && s.Remedy != ""
 	s = s.WithRemedy()
 
-	leaderIsKnown := len(o.leaderEvents) > 0 || o.nodes[s.Node]["runtime.raft_role"] != nil
+	leaderIsKnown := len(o.leaders) > 0
 	advice := leaderRemedies[s.Culprit]
 	followsLeader := s.Grew == run.FactorCount || s.Shared || s.Partition
 	if advice == "" || s.Role != roleLeader || followsLeader || distanceIsIrrelevant {

@@ -74,7 +74,7 @@ func TestRemedyForAKnownServerComesFirstIfItsOwnWorkIsTheCause(t *testing.T) {
 }
 
 func TestLeaderIsMovedOnlyIfAFollowerHasAHealthyDisk(t *testing.T) {
-	o := &Observations{nodes: map[string]nodeMetrics{"n1": {"runtime.raft_role": gaugeFrom(0, 2)}}}
+	o := &Observations{leaders: run.Leadership{{Node: "n1"}}}
 	for wait, want := range map[float64]bool{4e6: true, 4.1e6: false} {
 		a := clusterBreakdown(1, measurementsByMeter{
 			{"n1", fsyncCallMeter}: waitMeasurement(10e6),
@@ -106,7 +106,7 @@ func TestCongestionAloneDoesNotShowThatALinkIsFull(t *testing.T) {
 }
 
 func TestLeaderRemedyIsAddedOnlyIfMovingTheLeaderHelps(t *testing.T) {
-	o := &Observations{nodes: map[string]nodeMetrics{"n1": {"runtime.raft_role": gaugeFrom(0, 2)}}}
+	o := &Observations{leaders: run.Leadership{{Node: "n1"}}}
 	for _, tt := range []struct {
 		name    string
 		suspect run.Suspect
@@ -126,7 +126,7 @@ func TestLeaderRemedyIsAddedOnlyIfMovingTheLeaderHelps(t *testing.T) {
 }
 
 func TestOnlyALongLinkGetsTheAdviceToMoveCloser(t *testing.T) {
-	o := &Observations{nodes: map[string]nodeMetrics{"n1": {"runtime.raft_role": gaugeFrom(0, 2)}}}
+	o := &Observations{leaders: run.Leadership{{Node: "n1"}}}
 	for _, tt := range []struct {
 		name       string
 		row        row

@@ -64,7 +64,7 @@ func (o *Observations) answerFinder(id run.Series) run.Sink {
 
 	// Some stores, such as etcd, answer only their peers until they have a leader. Any other program may call its
 	// dependencies long before it is up.
-	isReplica := len(o.leaderEvents) > 0 && o.nonReplicaGroups[id.Node] == ""
+	isReplica := len(o.leaders) > 0 && o.nonReplicaGroups[id.Node] == ""
 	isPolled := id.Source == run.ReplicationSource && id.Name == run.ReplicationPosition
 
 	switch name := id.Source + "." + id.Name; {

@@ -47,9 +47,9 @@ func TestRestartedNodeIsDownUntilItsFirstAnswer(t *testing.T) {
 	} {
 		untilReady := run.Span{Start: 2e9, End: 10e9}
 		o := &Observations{
-			restarts:     map[string][]restart{"n1": {{untilReady, untilReady.End, tt.recoveries}}},
-			stalls:       downDuring("n1", run.Span{Start: 1.5e9, End: 2e9}),
-			leaderEvents: []run.Event{{Node: "n1"}},
+			restarts: map[string][]restart{"n1": {{untilReady, untilReady.End, tt.recoveries}}},
+			stalls:   downDuring("n1", run.Span{Start: 1.5e9, End: 2e9}),
+			leaders:  run.Leadership{{Node: "n1"}},
 		}
 		sink := o.answerFinder(tt.metric)
 		for _, s := range tt.samples {
@@ -91,7 +91,7 @@ func TestRecordedRestartsAreDownOnlyForAnOrdinaryFailover(t *testing.T) {
 func TestOnlyAReplicasTrafficToItsPeersIsAnAnswer(t *testing.T) {
 	toPeers := run.Series{Node: "n1", Source: "tcp", Name: "peer_sent_bytes"}
 	restarted := map[string][]restart{"n1": {{}}}
-	elected := []run.Event{{Node: "n2"}}
+	elected := run.Leadership{{Node: "n2"}}
 	proxy := map[string]string{"n1": "proxy"}
 
 	for _, tt := range []struct {
@@ -99,10 +99,10 @@ func TestOnlyAReplicasTrafficToItsPeersIsAnAnswer(t *testing.T) {
 		observed Observations
 		want     bool
 	}{
-		{"a replica", Observations{restarts: restarted, leaderEvents: elected}, true},
-		{"no restart", Observations{leaderEvents: elected}, false},
+		{"a replica", Observations{restarts: restarted, leaders: elected}, true},
+		{"no restart", Observations{leaders: elected}, false},
 		{"a system without a leader", Observations{restarts: restarted}, false},
-		{"a proxy", Observations{restarts: restarted, leaderEvents: elected, nonReplicaGroups: proxy}, false},
+		{"a proxy", Observations{restarts: restarted, leaders: elected, nonReplicaGroups: proxy}, false},
 	} {
 		assertEqual(t, tt.name, tt.observed.answerFinder(toPeers) != nil, tt.want)
 	}

@@ -1,12 +1,10 @@
 package diagnose
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 const (
@@ -14,21 +12,14 @@ const (
 	roleFollower = "follower"
 )
 
-// role returns a node's role in s. It uses the node's own role metric, then the leader events, and then the traffic: a
-// leader sends more to its peers than it receives. The role of a node that is not a replica is its group.
+// role returns a node's role in s. It uses the record of leadership, and without one the traffic: a leader sends more
+// to its peers than it receives. The role of a node that is not a replica is its group.
 func (o *Observations) role(node string, s run.Span) string {
 	if group := o.nonReplicaGroups[node]; group != "" {
 		return group
 	}
-	if r := o.nodes[node]["runtime.raft_role"].valuesIn(s.Start, s.End); len(r) > 0 && !o.blackbox {
-		// The metric describes only the first shard.
-		if stats.UpperQuantile(r, 0.5) == 2 || o.isOneOfSeveralLeaders(node, s) {
-			return roleLeader
-		}
-		return roleFollower
-	}
 	switch by := o.leaderIn(s); {
-	case by == node, o.isOneOfSeveralLeaders(node, s):
+	case by == node, o.leadsAnyShard(node, s):
 		return roleLeader
 	case by == "" || node == "" || node == hostNode || node == clientEnd || node == cacheNode:
 		return ""
@@ -52,35 +43,18 @@ func (o *Observations) clientTrafficShares(s run.Span) map[string]float64 {
 	return shares
 }
 
-// isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or
-// replica sets.
-func (o *Observations) isOneOfSeveralLeaders(node string, s run.Span) bool {
-	leads := map[int]bool{} // keyed by shard number, which is unique across replica sets
-	for _, e := range o.leaderEvents {
-		d, err := run.Unpack[run.LeaderData](e)
-		if err != nil || o.blackbox || e.T > (s.Start+s.End)/2 || (d.Set == "" && d.Shard == nil && e.Nodes == nil) {
-			continue
-		}
-		shard := *cmp.Or(d.Shard, new(0))
-		// In a multi-leader cluster, a leader is not replaced while it is down, so it keeps its role.
-		leads[shard] = e.Node == node || slices.Contains(e.Nodes, node) || (e.Nodes != nil && leads[shard])
-	}
-	return slices.Contains(slices.Collect(maps.Values(leads)), true)
+// leadsAnyShard reports whether node is one of the leaders in s. Of a multi-leader cluster, that is any node that has
+// led, since none is replaced while it is down.
+func (o *Observations) leadsAnyShard(node string, s run.Span) bool {
+	middle := (s.Start + s.End) / 2
+	hasLedWithOthers := func(e run.LeaderEvent) bool { return e.At <= middle && slices.Contains(e.AllLeaders, node) }
+	return !o.blackbox && (o.leaders.LeadsAnyShard(node, middle) || slices.ContainsFunc(o.leaders, hasLedWithOthers))
 }
 
 // leaderIn returns the leader during s, or "" if none is known.
 func (o *Observations) leaderIn(s run.Span) (node string) {
-	for _, name := range o.storeNodes() {
-		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].valuesIn(s.Start, s.End)) == 2 {
-			return name
-		}
-	}
 	if !o.blackbox {
-		for _, e := range o.leaderEvents {
-			if e.T <= (s.Start+s.End)/2 {
-				node = e.Node
-			}
-		}
+		node = o.leaders.LeaderAt(0, (s.Start+s.End)/2).Node
 	}
 	// If no leader was ever reported and several nodes serve the clients, the store may have none.
 	if node != "" || (!o.blackbox && len(o.clientTrafficShares(run.Span{Start: o.start, End: o.end})) > 1) {

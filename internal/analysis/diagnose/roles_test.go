@@ -6,17 +6,15 @@ import (
 	"brownout/internal/run"
 )
 
-// The sources are, best first: the role metric, the leader events and the traffic.
-func TestLeaderIsInferredFromRoleMetricThenEventsThenTraffic(t *testing.T) {
-	role := func(v float64) nodeMetrics { return nodeMetrics{"runtime.raft_role": seriesEvery(10, v)} }
+func TestLeaderIsTakenFromTheRecordOrElseFromTraffic(t *testing.T) {
 	traffic := func(sent, received float64) nodeMetrics {
 		return nodeMetrics{
 			"tcp.peer_sent_bytes": seriesEvery(10, 0, sent), "tcp.peer_received_bytes": seriesEvery(10, 0, received),
 		}
 	}
 	type nodes = map[string]nodeMetrics
-	all := nodes{"n1": role(0), "n2": role(2), "n3": traffic(9, 1)}
-	events := []run.Event{{T: 0, Node: "n2"}, {T: 5, Node: "n1"}, {T: 6, Node: "n2"}}
+	all := nodes{"n1": {}, "n2": {}, "n3": traffic(9, 1)}
+	events := run.Leadership{{At: 0, Node: "n2"}, {At: 5, Node: "n1"}, {At: 6, Node: "n2"}}
 	noRoles := nodes{"n1": {}, "n3": all["n3"]}
 	onlySent := nodes{"n1": {}, "n2": {"tcp.peer_sent_bytes": seriesEvery(10, 0, 9)}}
 	proxy := map[string]string{"n3": "proxy"}
@@ -25,9 +23,8 @@ func TestLeaderIsInferredFromRoleMetricThenEventsThenTraffic(t *testing.T) {
 		o    Observations
 		want string
 	}{
-		{"the role metric", Observations{nodes: all, leaderEvents: events}, "n2"},
-		{"the last event up to the middle", Observations{nodes: noRoles, leaderEvents: events}, "n1"},
-		{"a black box has only traffic", Observations{nodes: all, leaderEvents: events, blackbox: true}, "n3"},
+		{"the last event up to the middle", Observations{nodes: noRoles, leaders: events}, "n1"},
+		{"a black box has only traffic", Observations{nodes: all, leaders: events, blackbox: true}, "n3"},
 		{"the largest net sender", Observations{nodes: nodes{"n1": traffic(9, 1), "n2": traffic(20, 18)}}, "n1"},
 		{"no net sender", Observations{nodes: nodes{"n1": traffic(5, 5), "n2": traffic(1, 9)}}, ""},
 		{"a single node", Observations{nodes: nodes{"n1": traffic(9, 1)}}, ""},
@@ -38,13 +35,8 @@ func TestLeaderIsInferredFromRoleMetricThenEventsThenTraffic(t *testing.T) {
 	}
 }
 
-func TestRoleMetricIsIgnoredInBlackBoxMode(t *testing.T) {
-	o := &Observations{nodes: map[string]nodeMetrics{
-		"n1": {"runtime.raft_role": seriesEvery(10, 2)},
-		"n2": {"runtime.raft_role": seriesEvery(10, 2)},
-		"n3": {"runtime.raft_role": seriesEvery(10, 0)},
-		"n4": {},
-	}}
+func TestRecordOfLeadershipIsIgnoredInBlackBoxMode(t *testing.T) {
+	o := &Observations{leaders: run.Leadership{{Node: "n1"}, {Node: "n2", Shard: 1}}}
 	roles := func(names ...string) (out []string) {
 		for _, name := range names {
 			out = append(out, o.role(name, run.Span{Start: 0, End: 10}))
@@ -69,7 +61,7 @@ func TestLeadersOfMultiLeaderClusterAreRecognizedFromEventLog(t *testing.T) {
 		blackbox bool
 		want     bool
 	}{
-		{"the only leader", []run.Event{event(0, "n1", plain)}, false, false},
+		{"the only leader", []run.Event{event(0, "n1", plain)}, false, true},
 		{"leads a replica set", []run.Event{event(0, "n1", run.LeaderData{Set: "east"})}, false, true},
 		{"leads a shard from the middle of the span", []run.Event{event(5, "n1", shard)}, false, true},
 		{"leads a shard only later", []run.Event{event(6, "n1", shard)}, false, false},
@@ -79,7 +71,7 @@ func TestLeadersOfMultiLeaderClusterAreRecognizedFromEventLog(t *testing.T) {
 		{"was never in the list", []run.Event{event(0, "n2", plain, "n2", "n3")}, false, false},
 		{"left the list", []run.Event{event(0, "n2", plain, "n2", "n1"), event(1, "n2", plain, "n2")}, false, true},
 	} {
-		o := &Observations{leaderEvents: tt.events, blackbox: tt.blackbox}
-		assertEqual(t, tt.name, o.isOneOfSeveralLeaders("n1", run.Span{Start: 0, End: 10}), tt.want)
+		o := &Observations{leaders: run.LeadershipOf(tt.events), blackbox: tt.blackbox}
+		assertEqual(t, tt.name, o.leadsAnyShard("n1", run.Span{Start: 0, End: 10}), tt.want)
 	}
 }

@@ -136,7 +136,7 @@ func (r scriptedRun) samples() (out []run.Sample) {
 		count := float64(at/scriptedStep) * callsPerSample
 		for _, node := range scriptedNodes {
 			device := map[string]float64{"fsync_count": count, "fsync_ns": totals[[2]string{node, fsyncCalls}]}
-			runtime := map[string]float64{"raft_role": 2 * float64(btoi(node == "n1"))}
+			runtime := map[string]float64{}
 			for _, kind := range []string{codecCalls, lockCalls} {
 				runtime[kind+"_count"] = count
 				runtime[kind+"_ns"] = totals[[2]string{node, kind}]
@@ -157,6 +157,7 @@ func (r scriptedRun) samples() (out []run.Sample) {
 func (r scriptedRun) liveBuffer() *LiveBuffer {
 	recent := NewLiveBuffer()
 	recent.Add(r.samples(), r.ops())
+	recent.RecordLeader("n1", 0)
 	recent.observed.end = r.end()
 	return recent
 }

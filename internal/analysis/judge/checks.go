@@ -154,20 +154,11 @@ func newReadModeLabeler(rec *record.Record) func(*history.Op) string {
 		reads = "readindex" // This is kvserver's default read mode, which older manifests do not record.
 	}
 	label := func(role string) string { return strings.TrimSpace(reads + " by " + role) }
-	hasLeader := false
-	all := make([][]leaderTerm, rec.Plan.Target.Shards())
-	for shard := range all {
-		all[shard] = leaderTerms(rec, shard)
-		hasLeader = hasLeader || len(all[shard]) > 0
-	}
-	if !hasLeader {
+	if len(rec.Testbed.Leaders.Known()) == 0 {
 		return func(*history.Op) string { return label("any node") }
 	}
 	return func(o *history.Op) string {
-		leaderTerms := all[record.ShardOf(&rec.Plan.Target, o.Key)]
-		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1,
-			func(r leaderTerm, t int64) int { return cmp.Compare(r.since, t) })
-		if n > 0 && leaderTerms[n-1].node == o.Node {
+		if rec.Testbed.Leaders.LeaderAt(record.ShardOf(&rec.Plan.Target, o.Key), o.Return).Leads(o.Node) {
 			return label("the leader")
 		}
 		return label("others")

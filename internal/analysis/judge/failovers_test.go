@@ -9,6 +9,7 @@ import (
 	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -53,7 +54,53 @@ func TestOutagesOfTheLeaderAreCountedWithTheirFailovers(t *testing.T) {
 	} {
 		j := newPassingJudgement(t, withThreeNodes(tt.kind, tt.site), withLeaderFrom(tt.electedAt, "n3"))
 		j.res.Faults[0].Requested = map[string]any{"length_ns": tt.pause}
-		judgetest.AssertEqual(t, tt.name, experiment.CountFailovers(j.rec, j.res.Faults), tt.want)
+		judgetest.AssertEqual(t, tt.name, countFailovers(j), tt.want)
+	}
+}
+
+// countFailovers returns only the counts.
+func countFailovers(j *judgement) *run.Failovers {
+	counts := experiment.CountFailovers(j.rec, j.res.Faults)
+	if counts != nil {
+		counts.List = nil
+	}
+	return counts
+}
+
+// withPuts replaces the history by a put every 10 ms for 8 s, which edit may change.
+func withPuts(t *testing.T, edit func(*history.Op)) judgementEdit {
+	return func(j *judgement) {
+		ops := judgetest.OkPutsEvery10ms(0, 8*s, ms)
+		for i := range ops {
+			edit(&ops[i])
+		}
+		j.rec = judgetest.NewSmallRecord(t, ops...)
+	}
+}
+
+func TestFailoverNeedsAWriteWithoutTheOldLeader(t *testing.T) {
+	for name, tt := range map[string]struct {
+		edit      func(*history.Op)
+		completed int
+	}{
+		"the successor acknowledges":   {func(o *history.Op) { o.Node = "n3" }, 1},
+		"only the old leader does":     {func(o *history.Op) { o.Node = "n1" }, 0},
+		"the successor serves nothing": {func(o *history.Op) { o.Node, o.Outcome = "n3", history.Fail }, 0},
+		"it waits for the old leader":  {func(o *history.Op) { o.Node, o.Return = "n3", max(o.Return, 6*s) }, 0},
+		"the load only reads":          {func(o *history.Op) { o.Kind, o.Value = history.Get, nil }, 1},
+	} {
+		j := newPassingJudgement(t,
+			withPuts(t, tt.edit), withThreeNodes("net.partition", "n1>n2 n1>n3"), withLeaderFrom(3*s, "n3"))
+		judgetest.AssertEqual(t, name, countFailovers(j), &run.Failovers{Outages: 1, Completed: tt.completed})
+	}
+}
+
+func TestPacketLossIsAnOutageOnlyIfTheLeaderDidNotServeThroughIt(t *testing.T) {
+	for outcome, want := range map[history.Outcome]*run.Failovers{history.OK: nil, history.Unknown: {Outages: 1}} {
+		edit := func(o *history.Op) { o.Outcome = outcome }
+		j := newPassingJudgement(t, withPuts(t, edit), withThreeNodes("net.loss", "n1>n2 n1>n3"))
+		j.res.Faults[0].Requested = map[string]any{"percent": 30.0}
+		judgetest.AssertEqual(t, string(outcome), countFailovers(j), want)
 	}
 }
 
@@ -66,7 +113,7 @@ func TestOnlyANewLeaderOfTheSameShardIsAFailover(t *testing.T) {
 
 	j := newPassingJudgement(t,
 		withThreeNodes("process.kill", "n1"), ofSecondShard(0, "n2"), missedProbe, ofSecondShard(3*s, "n3"))
-	judgetest.AssertEqual(t, "failovers", experiment.CountFailovers(j.rec, j.res.Faults), &run.Failovers{Outages: 1})
+	judgetest.AssertEqual(t, "failovers", countFailovers(j), &run.Failovers{Outages: 1})
 }
 
 func TestRunWithoutAFailoverPassesOnlyIfItNeedsNone(t *testing.T) {
@@ -77,7 +124,7 @@ func TestRunWithoutAFailoverPassesOnlyIfItNeedsNone(t *testing.T) {
 	}{
 		{true, &run.Failovers{Outages: 9}, run.NoFailover},
 		{true, &run.Failovers{Outages: 9, Completed: 1}, run.AllChecksPassed},
-		{true, nil, run.AllChecksPassed},
+		{true, nil, run.NoFailover},
 		{false, &run.Failovers{Outages: 9}, run.AllChecksPassed},
 	} {
 		j := newPassingJudgement(t)

@@ -129,13 +129,9 @@ func explainOutage(rec *record.Record, r recovery.RunInfo, until int64) (why str
 // leaderlessSince reports whether a store with one shard had no leader during all of s, and returns the time at which
 // it lost its leader.
 func leaderlessSince(rec *record.Record, s run.Span) (since int64, leaderless bool) {
-	for _, l := range rec.Testbed.Leaders {
-		if l.At <= s.End {
-			since = l.At
-			leaderless = l.Node == "" && l.AllLeaders == nil && l.At > 0
-		}
-	}
-	return since, leaderless && since <= s.Start && rec.Testbed.NumShards == 1
+	seen := rec.Testbed.Leaders.SeenAt(0, s.End)
+	isLeaderless := seen.Node == "" && seen.AllLeaders == nil
+	return seen.At, isLeaderless && 0 < seen.At && seen.At <= s.Start && rec.Testbed.NumShards == 1
 }
 
 // firstTimelineEntryStart returns the start of the first fault, load entry or action, but no later than the time

@@ -363,12 +363,9 @@ func (n *Records) termOfEntry(leader *nodeRecords, at logPosition, t int64) (ter
 	if term > 0 {
 		return term
 	}
-	for _, e := range n.Events {
-		if e.Type != run.LeaderChanged || e.Node != leader.name || e.T > t {
-			continue
-		}
-		if d, err := run.Unpack[run.LeaderData](e); err == nil && (d.Shard == nil || *d.Shard == int(at.group)) {
-			term = max(term, d.Term)
+	for _, e := range run.LeadershipOf(n.Events) {
+		if e.Node == leader.name && e.Shard == int(at.group) && e.At <= t {
+			term = max(term, e.Term)
 		}
 	}
 	return term

@@ -74,7 +74,7 @@ func TestPassBeginsWithItsFailoversAndNamesWhatItHasNotTried(t *testing.T) {
 		{
 			Report{Runs: 2, Failovers: failedOver, Races: &RaceCoverage{}, Graphs: &GraphCoverage{}},
 			[]string{
-				"PASS no failure found (exit 0)", "Coverage 14 failovers in 15 outages of the leader; a failover takes 1s",
+				"PASS no failure found (exit 0)", "Coverage 14 failovers in 15 outages of the leader; an election takes 1s",
 				"Not tried races, random plans, link graphs",
 			},
 			[]string{"of 155", "Races"},

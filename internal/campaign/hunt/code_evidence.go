@@ -3,7 +3,6 @@ package hunt
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,8 +50,9 @@ func (c *codeSearch) judgeFault(f run.Fault, length time.Duration, rec *judge.Re
 		Span: run.Span{Start: f.Start, End: min(f.End, f.Start+int64(length)) - healMargin},
 		node: f.Site().Nodes[0], failoverTime: int64(c.failoverTime), otherCause: rec.OtherCauseOfGap,
 	}
-	e.wasLeader = isLatestLeader(events, e.node, e.Start)
-	e.isLeader = isLatestLeader(events, e.node, e.End)
+	leaders := run.LeadershipOf(events).Known() // A hold may block the status probe.
+	e.wasLeader = leaders.LeadsAnyShard(e.node, e.Start)
+	e.isLeader = leaders.LeadsAnyShard(e.node, e.End)
 
 	var servers map[string]bool
 	e.requests, servers = readRequests(rec.ScheduledOps(), e.Span)
@@ -60,7 +60,7 @@ func (c *codeSearch) judgeFault(f run.Fault, length time.Duration, rec *judge.Re
 	e.isAlone = hasNoPeer && len(servers) == 1
 
 	result := e.decide()
-	result.leaders = leadersDuring(events, e.Span)
+	result.leaders = append(run.Reigns{}, leaders.Reigns(0, e.Span)...)
 	return result
 }
 
@@ -89,44 +89,4 @@ func readRequests(ops *history.Table, hold run.Span) (requests []request, server
 		foundNoNode := r.node == "" && !servers[""] // the hold may have blocked only the query for the leader
 		return foundNoNode || !served[r.kind]
 	}), servers
-}
-
-// isLatestLeader reports whether a node is the last one that was seen to lead any shard, up to a time.
-func isLatestLeader(events []run.Event, node string, at int64) bool {
-	byShard := map[int]string{}
-	for _, e := range events {
-		if e.Type == run.LeaderChanged && e.Node != "" && e.T <= at {
-			shard, _ := shardAndTermOf(e)
-			byShard[shard] = e.Node
-		}
-	}
-	return slices.Contains(slices.Collect(maps.Values(byShard)), node)
-}
-
-// leadersDuring returns the first shard's leader at the start of s, and each later one. It leaves out the times without
-// a known leader, since a hold may block the status probe.
-func leadersDuring(events []run.Event, s run.Span) run.Reigns {
-	leaders := run.Reigns{}
-	for _, e := range events {
-		if e.Type != run.LeaderChanged || e.Node == "" || e.T > s.End {
-			continue
-		}
-		shard, term := shardAndTermOf(e)
-		if shard != 0 {
-			continue
-		}
-		if e.T <= s.Start {
-			leaders = leaders[:0]
-		}
-		leaders = append(leaders, run.Reign{Start: max(e.T, s.Start), Node: e.Node, Term: term})
-	}
-	return slices.CompactFunc(leaders, func(a, b run.Reign) bool { return a.Node == b.Node && a.Term == b.Term })
-}
-
-func shardAndTermOf(leaderChange run.Event) (shard int, term uint64) {
-	d, _ := run.Unpack[run.LeaderData](leaderChange) // run.ReadEvents has validated the data
-	if d.Shard != nil {
-		shard = *d.Shard
-	}
-	return shard, d.Term
 }

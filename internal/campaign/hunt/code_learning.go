@@ -80,7 +80,7 @@ func (p nodePool) nodesIn(role string, events []run.Event) []string {
 		return p.nodes
 	}
 	return slices.DeleteFunc(slices.Clone(p.nodes), func(node string) bool {
-		return isLatestLeader(events, node, search.AtEnd) != (role == roleLeader)
+		return run.LeadershipOf(events).LeadsAnyShard(node, search.AtEnd) != (role == roleLeader)
 	})
 }
 

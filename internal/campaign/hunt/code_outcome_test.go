@@ -113,7 +113,7 @@ func TestBlockedStatusProbeIsNoFailover(t *testing.T) {
 	for i, node := range []string{"n1", "", "n2"} {
 		events = append(events, run.Event{T: int64(i), Type: run.LeaderChanged, Node: node})
 	}
-	if !isLatestLeader(events, "n1", 1) || isLatestLeader(events, "n1", 2) {
+	if !run.LeadershipOf(events).LeadsAnyShard("n1", 1) || run.LeadershipOf(events).LeadsAnyShard("n1", 2) {
 		t.Error("n1 must lead until n2 does")
 	}
 }

@@ -37,9 +37,9 @@ const (
 type FailoverCoverage struct {
 	Runs    int `json:"runs"`    // number of runs of failover plans, which [Report.Runs] includes
 	Outages int `json:"outages"` // number of outages of the leader that lasted for their planned time
-	// Completed counts the outages during which another node became the leader.
+	// Completed counts the outages that ended in a failover; see [run.Failovers].
 	Completed int `json:"completed"`
-	// Times has the failover times of the latest outages. One without a failover counts with twice its length.
+	// Times has the election times of the latest outages. One without a failover counts with twice its length.
 	Times []time.Duration `json:"times_ns"`
 }
 
@@ -79,46 +79,20 @@ func (c *FailoverCoverage) outageLength() time.Duration {
 	return length.Round(outageLengthStep) + outageLengthStep
 }
 
-// add records each fault of a run that hit the leader for at least minLength, and that spared another node.
-func (c *FailoverCoverage) add(events []run.Event, minLength time.Duration) {
-	var leader string
-	for i, e := range events {
-		if e.Type == run.LeaderChanged {
-			leader = cmp.Or(e.Node, leader)
-		}
-		if e.Type != run.FaultFired || !isOutageOf(leader, e) {
+// add records a run's outages that ended in a failover, or lasted for at least minLength.
+func (c *FailoverCoverage) add(outages []run.LeaderOutage, minLength time.Duration) {
+	for _, outage := range outages {
+		took := 2 * time.Duration(outage.Length)
+		if outage.IsFailover {
+			took = time.Duration(outage.ElectionTime)
+			c.Completed++
+		} else if time.Duration(outage.Length) < minLength {
 			continue
 		}
 
-		took, isCompleted := timeToFailover(leader, e, events[i:])
-		if !isCompleted && took < minLength {
-			continue
-		}
 		c.Outages++
-		if isCompleted {
-			c.Completed++
-		} else {
-			took *= 2
-		}
 		c.Times = append(c.Times[max(0, len(c.Times)-maxFailoverTimes+1):], took)
 	}
-}
-
-// isOutageOf reports whether a fault stops or cuts off one node alone.
-func isOutageOf(node string, fired run.Event) bool {
-	isOutage := slices.ContainsFunc(leaderOutages, func(t faultTemplate) bool { return t.kind == fired.Kind })
-	return isOutage && slices.Contains(fired.Site().CommonEndpoints(), node)
-}
-
-// timeToFailover returns the time from a fault until another node led, or else until the fault ended.
-func timeToFailover(leader string, fired run.Event, later []run.Event) (took time.Duration, isCompleted bool) {
-	for _, e := range later {
-		isCompleted = e.Type == run.LeaderChanged && e.Node != "" && e.Node != leader
-		if isCompleted || (e.Type == run.FaultHealed && e.Fault == fired.Fault) {
-			return time.Duration(e.T - fired.T), isCompleted
-		}
-	}
-	return 0, false
 }
 
 // UseFailovers makes the hunt inject failover plans and races, if the target has a leader. It does nothing in a resumed
@@ -158,7 +132,9 @@ func (f *failoverSearch) next(running int) *search.Job {
 	}
 
 	return f.newSessionJob(s, func(r search.Round, o search.RunResult) (bool, error) {
-		f.Report.Failovers.add(o.Events, length*9/10)
+		if o.Failovers != nil {
+			f.Report.Failovers.add(o.Failovers.List, length*9/10)
+		}
 		return o.HasVerdict() || o.Excused, f.recordRun(s.withStartedPlans(o.Events), r, o)
 	})
 }

@@ -21,7 +21,7 @@ func (c *FailoverCoverage) describe() string {
 
 	text := quantity.Plural(c.Completed, "failover") + " in " + outages
 	if mostWereMeasured := 2*c.Completed > c.Outages; mostWereMeasured {
-		text += "; a failover takes " + quantity.Time(int64(c.medianTime()))
+		text += "; an election takes " + quantity.Time(int64(c.medianTime()))
 	}
 	return text
 }

@@ -80,35 +80,19 @@ func TestFailoverPlansUseOnlyFaultsThatTheHuntMayInject(t *testing.T) {
 
 func TestOutageLengthFollowsTheMeasuredFailoverTime(t *testing.T) {
 	const ms = time.Millisecond
-	// fault returns the events of a fault from 1 s to 4 s, while n1 leads.
-	fault := func(kind string, nodes []string, meanwhile ...run.Event) []run.Event {
-		fired := run.Event{T: second, Type: run.FaultFired, Fault: "f1", Kind: kind, Nodes: nodes}
-		healed := run.Event{T: 4 * second, Type: run.FaultHealed, Fault: "f1"}
-		return slices.Concat([]run.Event{leaderEvent(-time.Second, "n1"), fired}, meanwhile, []run.Event{healed})
-	}
-	n1 := []string{"n1"}
-
 	for _, tt := range []struct {
 		name               string
-		events             []run.Event
+		outage             run.LeaderOutage
 		outages, completed int
 		want               time.Duration
 	}{
-		{"no fault", nil, 0, 0, 3500 * ms},
-		{"a quick failover", fault("process.pause", n1, leaderEvent(1600*ms, "n2")), 1, 1, 1500 * ms},
-		{
-			"a slow failover", fault("net.partition", []string{"n1>n2", "n1>n3"},
-				leaderEvent(1500*ms, ""), leaderEvent(3800*ms, "n3")),
-			1, 1, 4500 * ms,
-		},
-		{"no failover", fault("process.pause", n1, leaderEvent(2000*ms, "n1")), 1, 0, 6500 * ms},
-		{"a follower", fault("process.pause", []string{"n2"}), 0, 0, 3500 * ms},
-		{"all nodes", fault("power.loss", []string{"n1", "n2", "n3"}), 0, 0, 3500 * ms},
-		{"a slow disk", fault("disk.delay", n1), 0, 0, 3500 * ms},
-		{"a run that ends early", fault("process.pause", n1)[:2], 0, 0, 3500 * ms},
+		{"a quick failover", run.LeaderOutage{Length: 3e9, ElectionTime: 6e8, IsFailover: true}, 1, 1, 1500 * ms},
+		{"a slow failover", run.LeaderOutage{Length: 3e9, ElectionTime: 28e8, IsFailover: true}, 1, 1, 4500 * ms},
+		{"an election without a write", run.LeaderOutage{Length: 3e9, ElectionTime: 28e8}, 1, 0, 6500 * ms},
+		{"a run that ends early", run.LeaderOutage{Length: 1e9}, 0, 0, 3500 * ms},
 	} {
 		var c FailoverCoverage
-		c.add(tt.events, 3*time.Second)
+		c.add([]run.LeaderOutage{tt.outage}, 3*time.Second)
 		if c.Outages != tt.outages || c.Completed != tt.completed || c.outageLength() != tt.want {
 			t.Errorf("%s: %+v gives outages of %v, want %v", tt.name, c, c.outageLength(), tt.want)
 		}
@@ -135,15 +119,14 @@ func huntWithFailovers(
 			}
 
 			outage := leaderOutagesOf(Plan{Faults: r.Faults})[0]
-			end := run.Event{T: int64(outage.For), Type: run.FaultHealed}
 			res := cleanResult
-			res.Failovers = &run.Failovers{Outages: 1}
-			if failoverTime < outage.For {
-				end = leaderEvent(failoverTime, "n2")
-				res.Failovers.Completed++
-			}
-			fired := run.Event{Type: run.FaultFired, Kind: outage.Kind, Nodes: []string{"n1"}}
-			return res, []run.Event{leaderEvent(-1, "n1"), fired, end}, nil
+			res.Failovers = new(run.Failovers)
+			res.Failovers.Add(run.LeaderOutage{
+				Length:       int64(outage.For),
+				ElectionTime: int64(failoverTime),
+				IsFailover:   failoverTime < outage.For,
+			})
+			return res, nil, nil
 		}), t.TempDir())
 
 		h.Jobs, h.TimeLimit = jobs, 20*time.Minute

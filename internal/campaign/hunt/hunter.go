@@ -271,7 +271,7 @@ func (h *Hunter) recordOutcome(s Session, r search.Round, o search.RunResult, f 
 	}
 
 	for i := range f.Cases {
-		f.Cases[i].NeedsFailover = o.WasFollowerAway
+		f.Cases[i].ToleratesFollowerLoss = o.WasFollowerAway
 	}
 	return h.QueueFailure(&h.Report.Findings, f)
 }

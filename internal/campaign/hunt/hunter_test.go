@@ -363,7 +363,7 @@ func TestReproductionOfAStallWithoutAFollowerClaimsServiceToo(t *testing.T) {
 		}
 
 		timeline := h.Report.Pending[0].Cases[0].Timeline()
-		if strings.Contains(timeline, "needs_failover: true") != wasFollowerAway {
+		if strings.Contains(timeline, "tolerates_follower_loss: true") != wasFollowerAway {
 			t.Errorf("a follower was away: %t, but the timeline is %s", wasFollowerAway, timeline)
 		}
 	}

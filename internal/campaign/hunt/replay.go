@@ -1,7 +1,6 @@
 package hunt
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -14,12 +13,9 @@ import (
 func (s Session) TruncateAt(events []run.Event, until int64) Session {
 	s.Plans = slices.Clone(s.PlansStartedBy(until))
 	s.leaders = make([]string, len(s.Plans))
+	leaders := run.LeadershipOf(events)
 	for i := range s.Plans {
-		for _, e := range events {
-			if e.Type == run.LeaderChanged && e.T <= int64(s.planStarts[i]) {
-				s.leaders[i] = cmp.Or(e.Node, s.leaders[i])
-			}
-		}
+		s.leaders[i] = leaders.LeaderAt(0, int64(s.planStarts[i])).Node
 		late := func(f search.Fault) bool { return int64(s.planStarts[i]+f.At) > until }
 		s.Plans[i].Faults = slices.DeleteFunc(slices.Clone(s.Plans[i].Faults), late)
 	}

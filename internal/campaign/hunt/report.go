@@ -83,7 +83,7 @@ func (r Report) whyUntested() string {
 	case r.reachedNoFunction():
 		return "no function was reached in a hold with an outcome"
 	case r.Failovers.lacksFailover() && r.LeaderOutages.Outages > 0 && r.LeaderOutages.Completed == 0:
-		return r.LeaderOutages.String() + ", so no election was tested"
+		return r.LeaderOutages.String() + ", so no failover was tested"
 	}
 	return ""
 }

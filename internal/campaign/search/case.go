@@ -34,8 +34,8 @@ type Case struct {
 	Recover time.Duration `json:"recover_ns"`
 	// UsersRecover is Recover before a search has added the time that its longer plans need.
 	UsersRecover time.Duration `json:"users_recover_ns,omitempty"`
-	// NeedsFailover is the timeline's key, with which an ordinary run also requires service while a follower is away.
-	NeedsFailover bool `json:"needs_failover,omitempty"`
+	// ToleratesFollowerLoss is the timeline's key of that name.
+	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
 }
 
 // The expectations of a key-value workload.
@@ -156,8 +156,8 @@ func (c Case) wasWipedInTime(events []run.Event) bool {
 // timeline returns the case's timeline as a YAML flow mapping.
 func (c Case) Timeline() string {
 	lists := ""
-	if c.NeedsFailover {
-		lists = "needs_failover: true, "
+	if c.ToleratesFollowerLoss {
+		lists = "tolerates_follower_loss: true, "
 	}
 	for name, entries := range c.timelineLists() {
 		lists += fmt.Sprintf("%s: [%s], ", name, strings.Join(entries, ", "))

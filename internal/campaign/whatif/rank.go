@@ -175,7 +175,9 @@ func (r *recordedRun) rankResources(m rankingMetric) *Ranking {
 	}
 	from, to, changes := r.longestLeaderTerm()
 	out.Metric = m.String()
-	out.Leader = r.leaderAt(from)
+	if r.plan.Target.Shards() == 1 {
+		out.Leader = r.leaders.SeenAt(0, from).Node
+	}
 	out.LeaderChanges = changes
 	for i := range r.slices {
 		r.slices[i].value, r.slices[i].hasValue = r.measureSlice(&r.slices[i], m)

@@ -25,9 +25,9 @@ const settleTime = 80 * time.Millisecond
 // A recordedRun holds the plan, operations, events and telemetry of an experiment's run.
 type recordedRun struct {
 	plan              plan.Plan
-	ops               *judge.Recording     // the recorded operations; nil if no slice ended
-	slices            []recordedSlice      // the slices that ended, in order
-	leaderChanges     []run.Event          // leader change events, in order
+	ops               *judge.Recording // the recorded operations; nil if no slice ended
+	slices            []recordedSlice  // the slices that ended, in order
+	leaders           run.Leadership
 	faultMeasurements map[string]run.Event // the result of each fault's probe, by fault ID
 	limitProbes       []run.Event          // the probe results for the scenario's resource limits and delays
 	series            map[seriesKey][]seriesPoint
@@ -60,11 +60,10 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 		return err
 	}
 	planned := r.plan.WhatIf.Slices()
+	r.leaders = run.LeadershipOf(events)
 	r.faultMeasurements = map[string]run.Event{}
 	for _, e := range events {
 		switch e.Type {
-		case run.LeaderChanged:
-			r.leaderChanges = append(r.leaderChanges, e)
 		case run.FaultMeasured, run.FaultFailed:
 			r.faultMeasurements[e.Fault] = e
 		case run.ResourceMeasured:
@@ -206,27 +205,17 @@ func (r *recordedRun) longestLeaderTerm() (from, to int64, changes int) {
 	}
 	start, end := r.slices[0].from, r.slices[len(r.slices)-1].to
 	last := start
-	for _, e := range append(slices.Clip(r.leaderChanges), run.Event{T: end}) {
-		if e.T <= start || e.T > end {
+	for _, e := range append(slices.Clip(r.leaders), run.LeaderEvent{At: end}) {
+		if e.At <= start || e.At > end || e.IsOfRivals {
 			continue
 		}
-		if e.T-last > to-from {
-			from, to = last, e.T
+		if e.At-last > to-from {
+			from, to = last, e.At
 		}
-		last = e.T
+		last = e.At
 		if e.Node != "" {
 			changes++
 		}
 	}
 	return from, to, changes
-}
-
-// leaderAt returns the leader at a time, or "" if there is none or each shard has its own.
-func (r *recordedRun) leaderAt(t int64) (node string) {
-	for _, e := range r.leaderChanges {
-		if e.T <= t && r.plan.Target.Shards() == 1 {
-			node = e.Node
-		}
-	}
-	return node
 }

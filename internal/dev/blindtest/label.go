@@ -299,15 +299,8 @@ func roleOf(nodes []string, leader string) string {
 
 // leaderLookup returns a function that returns the leader at a given time.
 func leaderLookup(events []run.Event) func(int64) string {
-	return func(t int64) (name string) {
-		for _, e := range events {
-			// a leader that briefly does not respond remains the leader
-			if e.Type == run.LeaderChanged && e.T <= t && e.Node != "" {
-				name = e.Node
-			}
-		}
-		return name
-	}
+	leaders := run.LeadershipOf(events)
+	return func(t int64) string { return leaders.LeaderAt(0, t).Node }
 }
 
 // faultFreeIntervals divides the fault-free time between start and end into intervals of faultFreeIntervalNanos. It

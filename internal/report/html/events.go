@@ -89,6 +89,7 @@ var eventLabels = map[run.EventType]struct {
 	run.ToolReport:        {"", rankHidden},
 	run.ResourceMeasured:  {"resource measured", rankRoutine},
 	run.Note:              {"note", rankRoutine},
+	run.RivalsChanged:     {"", rankHidden},
 	run.HostNoise:         {"", rankHidden},
 	run.ChecksListed:      {"", rankHidden},
 	run.ReplicasRead:      {"", rankHidden},

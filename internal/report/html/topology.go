@@ -196,15 +196,8 @@ func (r *runData) backends(names []string) []string {
 // leadersAt returns the leader of each shard at a time.
 func (r *runData) leadersAt(t int64) map[int]string {
 	leaders := map[int]string{}
-	for _, e := range r.events {
-		if e.Type != run.LeaderChanged || e.T > t {
-			continue
-		}
-		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
-			leaders[*d.Shard] = e.Node
-		} else {
-			leaders[0] = e.Node
-		}
+	for _, e := range run.LeadershipOf(r.events).LeadersAt(t) {
+		leaders[e.Shard] = e.Node
 	}
 	return leaders
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -40,7 +41,8 @@ type leaderDiscovery struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	pollInterval time.Duration // see [Dialer.LeaderPollInterval]
+	pollInterval  time.Duration          // see [Dialer.LeaderPollInterval]
+	recordedRoles func() []workload.Node // see [workload.Cluster.Nodes]
 
 	mu         sync.Mutex
 	nodes      []nodeStatus
@@ -95,7 +97,7 @@ func (s *nodeStatus) claimsLead(shard int) bool {
 }
 
 func newLeaderDiscovery(to workload.Cluster, ask leaderQueryFunc) *leaderDiscovery {
-	d := &leaderDiscovery{query: ask, pollInterval: queryInterval}
+	d := &leaderDiscovery{query: ask, pollInterval: queryInterval, recordedRoles: to.Nodes}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	for _, e := range to.Endpoints {
 		d.nodes = append(d.nodes, nodeStatus{Endpoint: e})
@@ -194,8 +196,9 @@ func (d *leaderDiscovery) stillLeads(ctx context.Context, shard int, failed susp
 	}
 }
 
-// bestLeader chooses among the nodes that claim to lead a shard. It returns the one that the most nodes name as their
-// leader, or nil if no node claims to lead. The node at the address suspect loses a tie.
+// bestLeader chooses among the nodes that claim to lead a shard, and returns nil if there is none. The nodes' own votes
+// are newer than the supervisor's record of leadership, so they come first. In a tie, the node at the address suspect
+// loses, and then the record decides.
 func (d *leaderDiscovery) bestLeader(shard int, suspect string) (best *nodeStatus) {
 	recent := func(v *nodeStatus) bool { return time.Since(v.repliedAt) < maxVoteAge }
 	maxVotes := 0
@@ -210,12 +213,21 @@ func (d *leaderDiscovery) bestLeader(shard int, suspect string) (best *nodeStatu
 				votes++
 			}
 		}
-		if best == nil || votes > maxVotes || (votes == maxVotes && best.Addr == suspect) {
+		if best == nil || votes > maxVotes || (votes == maxVotes && d.winsTie(v, best, suspect)) {
 			best = v
 			maxVotes = votes
 		}
 	}
 	return best
+}
+
+func (d *leaderDiscovery) winsTie(v, rival *nodeStatus, suspect string) bool {
+	if v.Addr == suspect || rival.Addr == suspect {
+		return rival.Addr == suspect
+	}
+
+	isOnRecord := func(n workload.Node) bool { return n.Name == v.Node && n.Role == "leader" }
+	return d.recordedRoles != nil && slices.ContainsFunc(d.recordedRoles(), isOnRecord)
 }
 
 func (d *leaderDiscovery) allAnswered() bool {

@@ -24,13 +24,13 @@ type UnknownLeaderError struct{ Why, Remedy string }
 
 func (e *UnknownLeaderError) Error() string { return e.Why + "; " + e.Remedy }
 
-// parseRole interprets the response of nodes[self] to the leader probe. The response is a role, or the leader's name,
-// number or address.
+// parseRole interprets the response of nodes[self] to the leader probe. The response is a role, or the leader's name
+// or address. A number must have been translated; see [leaderNumbers].
 func parseRole(answer string, self int, nodes []NodeInfo) (role, leader string) {
 	text := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
 	named := func(name string) bool { return containsWord(text, strings.ToLower(name)) }
 	at := slices.IndexFunc(nodes, func(n NodeInfo) bool {
-		return !n.Auxiliary && (text == fmt.Sprint(n.Number) || named(n.IP.String()) || named(n.Name))
+		return !n.Auxiliary && (named(n.IP.String()) || named(n.Name))
 	})
 	if at < 0 {
 		at = slices.IndexFunc(nodes, func(n NodeInfo) bool {

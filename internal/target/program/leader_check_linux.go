@@ -6,15 +6,16 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"time"
 
 	"brownout/cluster"
 	"brownout/internal/escape/secret"
 )
 
-// InfersLeader reports whether n's role comes from logs or from test writes, and not from the node's own answer.
+// InfersLeader reports whether n's role comes from logs, from test writes or from a number, and so must be confirmed.
 func InfersLeader(n *cluster.Node) bool {
 	t := programOf(n)
-	return t != nil && (t.spec.Leader.Log != "" || t.usesTestWrites.Load())
+	return t != nil && (t.spec.Leader.Log != "" || t.usesTestWrites.Load() || firstProgramOf(n).leaderNumbers.isOpen())
 }
 
 // DeclaresLeader reports whether the scenario says that n's replica set has a leader.
@@ -31,8 +32,38 @@ func ConfirmLeader(ctx context.Context, n *cluster.Node) error {
 		return nil
 	case t.spec.Leader.Log != "":
 		return t.confirmLeaderLine(n)
+	case t.spec.Leader.Asked():
+		return t.confirmLeaderNumber(ctx, n)
 	default:
 		return t.confirmOneWriter(ctx, n)
+	}
+}
+
+// confirmLeaderNumber waits until the numeric answers of n's replica set have one meaning.
+func (t *Target) confirmLeaderNumber(ctx context.Context, n *cluster.Node) error {
+	const electionTimeout = 15 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
+	defer cancel()
+
+	numbers := &firstProgramOf(n).leaderNumbers
+	for tick := time.Tick(minWriteInterval); ctx.Err() == nil; <-tick {
+		writers := NodesThatAcceptWrites(ctx, n.Peers())
+		for _, peer := range n.Peers() {
+			_, _ = peer.Target().Status(ctx, peer) // It records the answer.
+		}
+		if !numbers.isOpen() {
+			return nil
+		}
+
+		// Until a node accepts writes, 0 may mean that none leads.
+		if id, isCommon := numbers.commonID(len(n.Peers())); isCommon && (id > 0 || len(writers) > 0) {
+			return numbers.decide(id, writers, t.spec, replicaInfos(n))
+		}
+	}
+
+	return &UnknownLeaderError{
+		Why:    "the numbers that target.leader gets name no leader that accepts writes",
+		Remedy: "set target.leader.field to the node's role",
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
@@ -16,6 +17,9 @@ import (
 
 // usualTerm finds the term in a line if the scenario does not say where it is.
 const usualTerm = `(?i)\bterm\b["':= ]*(\d+)`
+
+// minElectionInterval is less than any usual election timeout. Lines that follow each other sooner are of one election.
+const minElectionInterval = 250 * time.Millisecond
 
 // A leaderLine is the meaning of a line that matches leader.log.
 type leaderLine struct {
@@ -59,12 +63,17 @@ type loggedLeader struct {
 	node string // "" if no node is known to lead
 	term uint64 // of the latest leader
 
+	// claimedAt is when node last logged its own election, or zero if only other nodes have named it.
+	claimedAt time.Time
+	// reelections counts the lines in which a node was elected while it was the latest leader.
+	reelections int
+
 	// claimedTerms has the term of the latest line in which a node's process said that it leads.
 	claimedTerms map[string]uint64
 }
 
-// observe applies the next line.
-func (l *loggedLeader) observe(line leaderLine) {
+// observe applies the next line, which was read at the given time.
+func (l *loggedLeader) observe(line leaderLine, at time.Time) {
 	previousTerm, hasClaimed := l.claimedTerms[line.author]
 	isOwnClaim := line.leader == line.author
 
@@ -80,9 +89,18 @@ func (l *loggedLeader) observe(line leaderLine) {
 		return // A node that lags reports an earlier leader.
 	}
 
+	if l.node != line.leader {
+		l.claimedAt = time.Time{}
+	}
 	l.node = line.leader
 	l.term = line.term
+
 	if isOwnClaim {
+		if !l.claimedAt.IsZero() && at.Sub(l.claimedAt) >= minElectionInterval {
+			l.reelections++
+		}
+		l.claimedAt = at
+
 		if l.claimedTerms == nil {
 			l.claimedTerms = map[string]uint64{}
 		}

@@ -47,6 +47,7 @@ func (t *Target) logStatus(n *cluster.Node, a *ProbeReport) (st cluster.Status, 
 	}
 
 	st = statusUnder(set.leader.node, n)
+	st.ClaimCount += set.leader.reelections
 	if st.Leader != "" {
 		st.Term = set.leader.term
 	}
@@ -81,7 +82,7 @@ func (set *leaderLogs) scan(replicas []*cluster.Node) error {
 	}
 
 	for _, line := range lines {
-		set.leader.observe(line)
+		set.leader.observe(line, time.Now())
 	}
 	for _, n := range replicas {
 		if !n.Running() {

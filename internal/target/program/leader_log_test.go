@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"brownout/internal/plan"
 )
@@ -65,11 +66,35 @@ func TestTheLatestNewClaimLeads(t *testing.T) {
 			if line.author == "" {
 				leader.forget(line.leader)
 			} else {
-				leader.observe(line)
+				leader.observe(line, time.Time{})
 			}
 		}
 		if leader.node != tt.want {
 			t.Errorf("%s: the leader is %q, want %q", tt.name, leader.node, tt.want)
+		}
+	}
+}
+
+func TestEachLaterLineOfTheLeaderIsAnElection(t *testing.T) {
+	claim, report := leaderLine{"n1", "n1", 0}, leaderLine{"n2", "n1", 0}
+	start := time.Unix(1, 0)
+
+	for _, tt := range []struct {
+		name          string
+		first, second leaderLine
+		after         time.Duration
+		want          int
+	}{
+		{"elected again", claim, claim, minElectionInterval, 1},
+		{"two lines of one election", claim, claim, minElectionInterval - 1, 0},
+		{"a follower names it later", claim, report, time.Second, 0},
+		{"a follower names it first", report, claim, time.Second, 0},
+	} {
+		var leader loggedLeader
+		leader.observe(tt.first, start)
+		leader.observe(tt.second, start.Add(tt.after))
+		if leader.reelections != tt.want {
+			t.Errorf("%s: %d reelections, want %d", tt.name, leader.reelections, tt.want)
 		}
 	}
 }

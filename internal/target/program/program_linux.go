@@ -40,6 +40,7 @@ type Target struct {
 	resolvedCommands map[string][]string // setup and action commands with host paths, keyed by their text in the plan
 	path             string              // the nodes' PATH, or "" for the default
 	dir              string              // the scenario's directory
+	assumedNumbering numbering
 	overrides        nodeOverrides
 	hasRoles         atomic.Bool
 	followersAnswer  atomic.Bool // see [answersAsFollower]
@@ -47,7 +48,8 @@ type Target struct {
 	upstreams        sync.Map    // for each Redis node, the node that it last replicated; a primary names itself
 	prober           prober
 
-	// leaderLogs and leaderWrites find the leader of a whole replica set; see [firstProgramOf].
+	// These find the leader of a whole replica set; see [firstProgramOf].
+	leaderNumbers  leaderNumbers
 	leaderLogs     leaderLogs
 	leaderWrites   leaderWrites
 	usesTestWrites atomic.Bool
@@ -75,6 +77,7 @@ func New(spec plan.Target, dir string) (*Target, error) {
 		return nil, err
 	}
 	t := &Target{spec: *p, dir: dir, resolvedCommands: map[string][]string{}}
+	t.assumedNumbering, _ = numberingOf(*p)
 	if t.spec.Image != "" {
 		t.spec.Image = resolvePath(dir, t.spec.Image)
 		if st, err := os.Stat(t.spec.Image); err != nil || !st.IsDir() {

@@ -13,7 +13,6 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/escape/secret"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/target/inside"
 	"brownout/internal/workload"
@@ -59,7 +58,7 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 		a.Request, response, a.Err = t.httpProbe(ctx, n, q, false)
 	case q.Command != nil:
 		s := t.prober.run(ctx, n, leaderProbe, q,
-			func(s probeResult) time.Duration { return t.leaderPollInterval(n, s) },
+			func(s probeResult) time.Duration { return t.leaderPollInterval(ctx, n, s) },
 			func(probeResult) bool { return true })
 		a.Request = strings.Join(ExpandArgsForNode(q.Command, n), " ")
 		response = s.out
@@ -86,8 +85,8 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 		st.RoleAssumed = slices.ContainsFunc(n.Replicas(), answersAsFollower)
 		a.Err = nil
 	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
-		a.Err = interpretLeaderProbe(&st, q, response, self, places)
-		st.ProbedLife = n.Lives()
+		a.Err = t.interpretLeaderProbe(&st, n, response)
+		st.ClaimCount = n.Lives()
 		if a.Err == nil && st.Role == cluster.RoleFollower {
 			t.followersAnswer.Store(true)
 		}
@@ -106,16 +105,18 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 	return st, nil
 }
 
-// interpretLeaderProbe sets the role of nodes[self] from its response to the scenario's probe.
-func interpretLeaderProbe(st *cluster.Status, q plan.Question, response []byte, self int, nodes []NodeInfo) error {
+// interpretLeaderProbe sets the role of n from its response to the scenario's probe.
+func (t *Target) interpretLeaderProbe(st *cluster.Status, n *cluster.Node, response []byte) error {
+	q := t.spec.Leader
 	answer, _, err := extractProbeValue(response, q)
 	if err != nil {
 		return &cluster.MismatchError{Text: "target.leader.field: " + err.Error()}
 	}
 
-	st.Role, st.Leader = parseRole(answer, self, nodes)
+	meaning := firstProgramOf(n).leaderNumbers.translate(n.Name(), answer, t.assumedNumbering, replicaInfos(n))
+	st.Role, st.Leader = parseRole(meaning, slices.Index(n.All(), n), NodeInfos(n))
 	st.RoleOnly = st.Leader == ""
-	if st.RoleOnly {
+	if st.RoleOnly && meaning == answer {
 		st.Unmatched = describeUnrecognizedRole(q, response)
 		st.RoleAssumed = q.Command != nil && len(bytes.TrimSpace(response)) == 0 // A pipeline hides its failure.
 	}
@@ -133,11 +134,18 @@ func interpretLeaderProbe(st *cluster.Status, q plan.Question, response []byte, 
 	return nil
 }
 
+// replicaInfos describes the members of n's replica set.
+func replicaInfos(n *cluster.Node) []NodeInfo {
+	return slices.DeleteFunc(NodeInfos(n), func(info NodeInfo) bool {
+		return !slices.ContainsFunc(n.Peers(), func(peer *cluster.Node) bool { return peer.Name() == info.Name })
+	})
+}
+
 // statusUnder returns n's status in a replica set whose leader is known, or which has none if leader is "".
 func statusUnder(leader string, n *cluster.Node) cluster.Status {
 	st := cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, Leader: leader}
 	st.RoleOnly = leader == ""
-	st.ProbedLife = n.Lives()
+	st.ClaimCount = n.Lives()
 	if leader == n.Name() {
 		st.Role = cluster.RoleLeader
 	}
@@ -185,8 +193,11 @@ func describeStatus(st cluster.Status) string {
 }
 
 // leaderPollInterval returns the pause after a run of the leader probe's command. The pause is short only while there
-// is no leader.
-func (t *Target) leaderPollInterval(n *cluster.Node, s probeResult) time.Duration {
+// is no leader, or a fault selects one.
+func (t *Target) leaderPollInterval(ctx context.Context, n *cluster.Node, s probeResult) time.Duration {
+	if cluster.WantsFreshRoles(ctx) {
+		return waitingPace.pauseAfter(s.duration)
+	}
 	if t.spec.Leader.Interval > 0 {
 		return t.spec.Leader.Interval
 	}

@@ -87,7 +87,7 @@ const usualFailoverTime = int64(5 * time.Second)
 // include the leader, to the next acknowledged write.
 func failoverSpans(rec *record.Record, faults []run.Fault) (spans []run.Span) {
 	for _, f := range faults {
-		if follower, _ := FollowerLostTo(rec, f); follower != "" || !StopsOrCuts(record.EffectsOf(f)) {
+		if follower, _ := FollowerLostTo(rec, f); follower != "" || !isOutage(rec, f) {
 			continue
 		}
 

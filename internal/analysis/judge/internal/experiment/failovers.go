@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -18,24 +19,23 @@ const minLeaderOutage = int64(500 * time.Millisecond)
 // CountFailovers returns nil if no fault was an outage of a leader.
 func CountFailovers(rec *record.Record, faults []run.Fault) *run.Failovers {
 	counts := run.Failovers{AreNeeded: rec.Plan.NeedsFailover}
-	elections := run.Elections(rec.Testbed.Leaders)
-
 	for _, f := range faults {
 		lost := leadersLostTo(rec, f)
-		length := cmp.Or(int64(plan.Params(f.Requested).Duration("length")), f.End-f.Start)
-		staysInOffice := func(leader run.LeaderEvent) bool {
-			return !slices.ContainsFunc(elections, func(e run.LeaderEvent) bool {
-				return e.Shard == leader.Shard && e.Node != leader.Node && f.Start <= e.At && e.At <= f.End
-			})
-		}
-
-		isCompleted := !slices.ContainsFunc(lost, staysInOffice)
-		if lost == nil || (!isCompleted && length < minLeaderOutage) {
+		if lost == nil {
 			continue
 		}
-		counts.Outages++
-		if isCompleted {
-			counts.Completed++
+
+		period := outageOf(rec, f).Span
+		result := run.LeaderOutage{Fault: f.ID, Length: period.Length(), IsFailover: true}
+		for _, leader := range lost {
+			electedAt, isFailover := findFailover(rec, leader, period)
+			result.IsFailover = result.IsFailover && isFailover
+			result.ElectionTime = max(result.ElectionTime, electedAt-period.Start)
+		}
+
+		length := cmp.Or(int64(plan.Params(f.Requested).Duration("length")), period.Length())
+		if result.IsFailover || length >= minLeaderOutage {
+			counts.Add(result)
 		}
 	}
 
@@ -45,14 +45,49 @@ func CountFailovers(rec *record.Record, faults []run.Fault) *run.Failovers {
 	return &counts
 }
 
+// findFailover reports whether a leader's successor was elected during an outage, and its cluster acknowledged a write
+// without the old leader. If the run recorded no writes at all, the election must do.
+func findFailover(rec *record.Record, old run.LeaderEvent, outage run.Span) (electedAt int64, isFailover bool) {
+	successor, isElected := rec.Testbed.Leaders.Successor(old, outage)
+	if !isElected {
+		return 0, false
+	}
+
+	isWithoutOldLeader := func(o *history.Op) bool {
+		// A reply that names no replica, as a proxy's, may come from the old leader until the successor leads.
+		isFromOther := o.Node != old.Node && (ReplicaSetOf(rec, o.Node) != nil || o.Call >= successor.At)
+		return outage.Contains(o.Call) && outage.Contains(o.Return) && isFromOther && isInShardOf(rec, o, old)
+	}
+	for _, ops := range []*history.Table{rec.MeasuredOps, rec.BackgroundOps} {
+		for o := range ops.During(outage.Start, outage.End) {
+			if record.IsAcknowledgedWrite(o) && isWithoutOldLeader(o) {
+				return successor.At, true
+			}
+		}
+	}
+
+	isWrite := func(o *history.Op) bool { return !o.Kind.IsRead() }
+	return successor.At, rec.FindOp(record.AllTime, isWrite) == nil
+}
+
+// isInShardOf reports whether a leader's group may have served a request.
+func isInShardOf(rec *record.Record, o *history.Op, leader run.LeaderEvent) bool {
+	if shards := rec.Plan.Target.Shards(); shards > 1 {
+		return record.ShardOf(&rec.Plan.Target, o.Key) == leader.Shard%shards
+	}
+
+	set := ReplicaSetOf(rec, o.Node)
+	return set == nil || slices.Contains(set, leader.Node)
+}
+
 // leadersLostTo returns the leader of each shard that a fault stopped or cut off from a majority.
 func leadersLostTo(rec *record.Record, f run.Fault) (lost []run.LeaderEvent) {
-	if f.End <= f.Start || !StopsOrCuts(record.EffectsOf(f)) {
+	if f.End <= f.Start || !isOutage(rec, f) {
 		return nil
 	}
 
 	for shard := range rec.Testbed.NumShards {
-		leader := leaderAt(rec, shard, f.Start)
+		leader := soleLeaderAt(rec, shard, f.Start)
 		majority := connectedMajority(ReplicaSetOf(rec, leader.Node), f.Site())
 		if majority != nil && !slices.Contains(majority, leader.Node) {
 			lost = append(lost, leader)
@@ -67,12 +102,12 @@ const observerDelay = int64(time.Second)
 // FollowerLostTo returns the follower that a fault stopped or cut off from all its peers, and the replicas that remain.
 // It returns "" if the fault did anything else, or if the node may have led.
 func FollowerLostTo(rec *record.Record, f run.Fault) (follower string, remaining []string) {
-	if f.Bit != run.EffectVerified || !StopsOrCuts(record.EffectsOf(f)) || rec.Testbed.NumShards != 1 {
+	if f.Bit != run.EffectVerified || !isOutage(rec, f) || rec.Testbed.NumShards != 1 {
 		return "", nil
 	}
 
 	site := f.Site()
-	replicas := ReplicaSetOf(rec, leaderAt(rec, 0, f.Start).Node)
+	replicas := ReplicaSetOf(rec, soleLeaderAt(rec, 0, f.Start).Node)
 	remaining = connectedMajority(replicas, site)
 	remains := func(node string) bool { return slices.Contains(remaining, node) }
 	lost := slices.DeleteFunc(slices.Clone(replicas), remains)
@@ -82,7 +117,7 @@ func FollowerLostTo(rec *record.Record, f run.Fault) (follower string, remaining
 
 	around := run.Span{Start: f.Start, End: f.Start}.Widen(observerDelay)
 	leadsAround := func(e run.LeaderEvent) bool { return e.Node == lost[0] && around.Contains(e.At) }
-	if leaderAt(rec, 0, around.Start).Node == lost[0] || slices.ContainsFunc(rec.Testbed.Leaders, leadsAround) {
+	if soleLeaderAt(rec, 0, around.Start).Node == lost[0] || slices.ContainsFunc(rec.Testbed.Leaders, leadsAround) {
 		return "", nil
 	}
 	return lost[0], remaining
@@ -102,20 +137,23 @@ func isOnlyIsolationOf(site run.Site, node string, peers []string) bool {
 	return !slices.ContainsFunc(site.Links, isElsewhere) && !slices.ContainsFunc(peers, keepsLink)
 }
 
-// leaderAt returns the latest leader of a shard that has only one at a time, or the zero value.
-func leaderAt(rec *record.Record, shard int, at int64) (leader run.LeaderEvent) {
-	for _, e := range rec.Testbed.Leaders {
-		if e.Shard == shard && e.Node != "" && e.AllLeaders == nil && e.At <= at {
-			leader = e
-		}
-	}
-	return leader
-}
-
 // FindMissingFailover returns a finding if the timeline is meant to test failovers, and the run had none.
 func FindMissingFailover(rec *record.Record, counts *run.Failovers) findings.Finding {
-	if !rec.Plan.NeedsFailover || counts == nil || counts.Completed > 0 {
+	if !rec.Plan.NeedsFailover || (counts != nil && counts.Completed > 0) {
 		return findings.Finding{}
 	}
-	return findings.Finding{Reason: run.NoFailover, Why: counts.String() + ", so no election was tested"}
+
+	why := "no fault took the leader away from a majority that could replace it"
+	if counts != nil {
+		why = counts.String()
+	}
+	return findings.Finding{Reason: run.NoFailover, Why: why + ", so no failover was tested"}
+}
+
+// soleLeaderAt returns the leader of a shard that has only one at a time, or the zero value.
+func soleLeaderAt(rec *record.Record, shard int, at int64) run.LeaderEvent {
+	if leader := rec.Testbed.Leaders.LeaderAt(shard, at); leader.AllLeaders == nil {
+		return leader
+	}
+	return run.LeaderEvent{}
 }

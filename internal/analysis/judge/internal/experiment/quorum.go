@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/plan/linkgraph"
 	"brownout/internal/run"
@@ -21,7 +22,7 @@ func spansWithQuorum(rec *record.Record, faults []run.Fault) (spans []run.Span) 
 	var changes []int64
 	for _, f := range faults {
 		changes = append(changes, f.Start, f.End)
-		if StopsOrCuts(record.EffectsOf(f)) {
+		if isOutage(rec, f) {
 			o := outageOf(rec, f)
 			outages = append(outages, o)
 			changes = append(changes, o.End)
@@ -65,9 +66,38 @@ func hasQuorumDuring(rec *record.Record, outages []outage, period run.Span) bool
 	})
 }
 
-// StopsOrCuts reports whether a fault takes its nodes or links out of service, and does not merely slow them down.
-func StopsOrCuts(effects plan.Effects) bool {
-	return effects.Any(plan.EndsProcess|plan.StallsProcess|plan.DropsConnections) && !effects.Any(plan.StarvesProcess)
+// StopsOrCuts reports whether a fault or an action took its nodes or links out of service during a period, and did not
+// merely slow them down. One that drops only some packets did so if the leader changed, or most writes failed.
+func StopsOrCuts(rec *record.Record, id string, effects plan.Effects, period run.Span) bool {
+	stops := effects.Any(plan.EndsProcess | plan.StallsProcess)
+	if effects.Any(plan.StarvesProcess) || (!stops && !effects.Any(plan.DropsConnections)) {
+		return false
+	}
+
+	cutsAll := func(planned plan.Fault) bool { return planned.ID == id && planned.CutsFixedLinks() }
+	isDuring := func(election run.LeaderEvent) bool { return period.Contains(election.At) }
+	return stops || slices.ContainsFunc(rec.Plan.Faults, cutsAll) ||
+		slices.ContainsFunc(rec.Testbed.Leaders.Elections(), isDuring) || mostWritesFailed(rec, period)
+}
+
+func isOutage(rec *record.Record, f run.Fault) bool {
+	return StopsOrCuts(rec, f.ID, record.EffectsOf(f), run.Span{Start: f.Start, End: f.End})
+}
+
+// mostWritesFailed counts a write that waited for the end of the period as failed.
+func mostWritesFailed(rec *record.Record, period run.Span) bool {
+	var sent, served int
+	for o := range rec.OpsDuring(period.Start, period.End) {
+		if o.Kind.IsRead() || !period.Contains(o.Call) {
+			continue
+		}
+
+		sent++
+		if o.Outcome == history.OK && period.Contains(o.Return) {
+			served++
+		}
+	}
+	return 2*served < sent
 }
 
 // ReplicaSetOf returns the replicas that hold the same data as a node, or nil if it is no replica.

@@ -232,7 +232,7 @@ func TimedSpan(rec *record.Record, o *history.Op, service, firstReply bool) run.
 
 // LeaderChanges returns each shard's elections since the start of the load, apart from its first.
 func LeaderChanges(rec *record.Record) (out []leaderChange) {
-	for _, election := range run.Elections(rec.Testbed.Leaders) {
+	for _, election := range rec.Testbed.Leaders.Elections() {
 		if election.At >= 0 {
 			out = append(out, leaderChange{election.At, strconv.Itoa(election.Shard)})
 		}

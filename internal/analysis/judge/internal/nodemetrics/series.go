@@ -105,6 +105,7 @@ func (s *seriesScan) withoutContention(v float64, sampled run.Span) float64 {
 // selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
 // t.
 func selectsNode(rec *record.Record, nodes selector.Selector, series run.Series, t int64) bool {
+	leads := func(shard int) bool { return rec.Testbed.Leaders.SeenAt(shard, t).Leads(series.Node) }
 	return slices.ContainsFunc(nodes.Words, func(w selector.Word) bool {
 		if w.Text == "" || w.Text == selector.All {
 			return series.Node != selector.Client
@@ -115,33 +116,19 @@ func selectsNode(rec *record.Record, nodes selector.Selector, series run.Series,
 		n, _ := rec.Nodes.Find(series.Node)
 		switch w.Text {
 		case selector.Leader:
-			return isLeaderAt(rec, series.Node, 0, t)
+			return leads(0)
 		case selector.Leaders:
 			for shard := range rec.Testbed.NumShards {
-				if isLeaderAt(rec, series.Node, shard, t) {
+				if leads(shard) {
 					return true
 				}
 			}
 		case selector.Follower, selector.Followers, selector.AllButLeader:
 			first := slices.IndexFunc(rec.Nodes, func(n plan.Node) bool { return n.Serves })
-			return n.Serves && n.Set == rec.Nodes[first].Set && !isLeaderAt(rec, series.Node, 0, t)
+			return n.Serves && n.Set == rec.Nodes[first].Set && !leads(0)
 		}
 		return w.Text == n.Set
 	})
-}
-
-// isLeaderAt reports whether a node was a leader of a shard at time t.
-func isLeaderAt(rec *record.Record, node string, shard int, t int64) bool {
-	all := rec.Testbed.Leaders
-	after, _ := slices.BinarySearchFunc(all, t+1, func(l run.LeaderEvent, t int64) int {
-		return cmp.Compare(l.At, t)
-	})
-	for _, l := range slices.Backward(all[:after]) {
-		if l.Shard == shard {
-			return l.Node == node || slices.Contains(l.AllLeaders, node)
-		}
-	}
-	return false
 }
 
 // acceptSample reports whether to include an observation in the statistic. The observation was made between from and

@@ -87,15 +87,7 @@ func newPartitionPeriod(rec *record.Record, s run.Span, partitions []run.Fault) 
 	}
 	p.Cut = p.graph.String()
 	p.Majority = append([]string{}, p.graph.ConnectedMajority()...)
-	for _, l := range rec.Testbed.Leaders {
-		if l.Shard != 0 || l.At >= s.End {
-			continue
-		}
-		if l.At <= s.Start {
-			p.Leaders = nil
-		}
-		p.Leaders = append(p.Leaders, run.Reign{Start: max(l.At, s.Start), Node: l.Node, Term: l.Term})
-	}
+	p.Leaders = rec.Testbed.Leaders.Reigns(0, s)
 	return p
 }
 

@@ -51,7 +51,8 @@ func servicePeriods(rec *record.Record, faults []run.Fault) (periods []servicePe
 // of failovers and a search do.
 func claimsToServeWithoutFollower(rec *record.Record) bool {
 	expectsStall := func(e record.Expectation) bool { return e.Kind == expect.MajorityStalls }
-	isClaimed := rec.Plan.NeedsFailover || record.ValueOrZero(rec.Plan.Search).WithoutFollower > 0
+	isClaimed := rec.Plan.NeedsFailover || rec.Plan.ToleratesFollowerLoss ||
+		record.ValueOrZero(rec.Plan.Search).WithoutFollower > 0
 	return isClaimed && whyProgressIsNotChecked(rec) == "" && !slices.ContainsFunc(rec.Expectations, expectsStall)
 }
 

@@ -189,7 +189,7 @@ func wasTimelyElection(rec *record.Record, gap run.Progress) bool {
 	const observerDelay = int64(time.Second)
 	aroundEnd := run.Span{Start: gap.End - int64(HangThreshold), End: gap.End + observerDelay}
 	isAroundEnd := func(election run.LeaderEvent) bool { return aroundEnd.Contains(election.At) }
-	return writesResumed && isTimely && slices.ContainsFunc(run.Elections(rec.Testbed.Leaders), isAroundEnd)
+	return writesResumed && isTimely && slices.ContainsFunc(rec.Testbed.Leaders.Elections(), isAroundEnd)
 }
 
 // A GapTracker tracks the longest time without an acknowledged write, or without an answered read, on one shard in a

@@ -34,7 +34,7 @@ func (rec *Record) HostMeasurements() interference.Recorded {
 		phase := interference.Phase{Name: h.Phase, Span: rec.plannedSpan(h.Phase), HostData: h.HostData}
 		r.Phases = append(r.Phases, phase)
 	}
-	for _, election := range run.Elections(rec.Testbed.Leaders) {
+	for _, election := range rec.Testbed.Leaders.Elections() {
 		r.Elections = append(r.Elections, election.At)
 	}
 	return r

@@ -28,11 +28,11 @@ type TestbedEvents struct {
 	HostPhases   []HostPhaseData
 	NodeStalls   []interference.NodeStall
 	FinalReads   *run.FinalReadsData
-	Leaders      []run.LeaderEvent // sorted by time
-	NumShards    int               // number of shards, derived from the leader events
-	FirstFailure *run.Event        // the first testbed failure or unexpected node exit, apart from traced crashes
-	TracedCrash  *run.Event        // the first exit or crash that brownout's tracer may have caused
-	WorkerCrash  *run.Event        // the first [run.WorkerCrashNote]
+	Leaders      run.Leadership
+	NumShards    int        // number of shards, derived from the leader events
+	FirstFailure *run.Event // the first testbed failure or unexpected node exit, apart from traced crashes
+	TracedCrash  *run.Event // the first exit or crash that brownout's tracer may have caused
+	WorkerCrash  *run.Event // the first [run.WorkerCrashNote]
 
 	Tool      *run.Tool // the load tool's report; nil if no load tool ran to its end
 	ToolExits []ToolExit
@@ -144,7 +144,7 @@ func ParseTestbedEvents(events []run.Event) (t TestbedEvents, err error) {
 			return t, err
 		}
 	}
-	t.Leaders = run.LeaderEvents(events)
+	t.Leaders = run.LeadershipOf(events)
 	return t, nil
 }
 

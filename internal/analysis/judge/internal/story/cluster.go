@@ -89,7 +89,7 @@ func (c *cluster) newFault(p periods.Period) fault {
 	// A node runs for most of the time of a periodic pause, and of a fault that restarts it with another clock or disk.
 	isPeriodic := plan.Params(e.Requested).Has("every_ns")
 	onlyRestarts := f.effects.Any(plan.EndsProcess) && !f.IsCrash && !f.isAction
-	f.IsOutage = experiment.StopsOrCuts(f.effects) && !isPeriodic && !onlyRestarts
+	f.IsOutage = experiment.StopsOrCuts(c.rec, f.ID, f.effects, f.Span) && !isPeriodic && !onlyRestarts
 
 	if i := slices.IndexFunc(c.res.Actions, func(a run.Action) bool { return a.ID == f.ID }); i >= 0 {
 		f.IsUnverified = c.res.Actions[i].Verified != run.EffectVerified
@@ -175,7 +175,7 @@ func (c *cluster) lanes(s *subject) (lanes []run.StoryLane) {
 			}
 		}
 
-		for _, r := range slices.Concat(c.reigns[s.shard], s.loggedReigns) {
+		for _, r := range c.reigns[s.shard] {
 			if r.node == node {
 				add(run.StoryPeriod{Span: r.Span, Type: run.LeaderPeriod, Term: r.term})
 			}

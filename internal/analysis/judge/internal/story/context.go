@@ -91,15 +91,6 @@ func (c *cluster) electionSteps(s *subject) []run.StoryStep {
 		if hasOldTerm(step.Election) {
 			steps[i].Rank = rankDirect
 		}
-
-		// The probe may have missed a leader in between.
-		ledJustBefore := func(r reign) bool {
-			isLater := func(seen reign) bool { return r.Start < seen.Start && seen.Start < step.At }
-			return r.node != step.Node && r.Start < step.At && !slices.ContainsFunc(c.reigns[s.shard], isLater)
-		}
-		if missed := lastIndex(s.loggedReigns, ledJustBefore); missed >= 0 && step.Election.Term == 0 {
-			step.Election.Previous = s.loggedReigns[missed].node
-		}
 	}
 	return steps
 }

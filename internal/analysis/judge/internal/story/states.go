@@ -1,20 +1,18 @@
 package story
 
 import (
-	"cmp"
 	"slices"
 
 	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/run/nodelog"
 	"brownout/internal/run/periods"
 )
 
 // This file says what is known about a node at the time of its reply.
 
 // addNodeStates fills in the state of each node that replied.
-func (c *cluster) addNodeStates(s *subject, logs logExcerpt) {
+func (c *cluster) addNodeStates(s *subject) {
 	for i, step := range s.steps {
 		if step.State == nil {
 			continue
@@ -23,7 +21,6 @@ func (c *cluster) addNodeStates(s *subject, logs logExcerpt) {
 		s.steps[i].State = nil
 		if slices.Contains(c.rec.Nodes.Names(), step.Node) {
 			s.steps[i].State = c.stateOf(step.Node, s.shard, periodOf(step))
-			s.correctRole(s.steps[i], logs.lines[step.Node])
 		}
 	}
 }
@@ -78,7 +75,7 @@ func (c *cluster) lastRestart(node string, before int64) int64 {
 	return 0
 }
 
-// setRole sets the role of a node, as far as the leader probe has seen it.
+// setRole sets the role of a node, as far as the record of leadership has it.
 func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64) {
 	reigns := c.reigns[shard]
 	latest := lastIndex(reigns, func(r reign) bool { return r.Start <= at })
@@ -93,7 +90,7 @@ func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64
 	}
 
 	switch {
-	case own >= 0 && reigns[own].Contains(at) && c.mayHaveSteppedDown(reigns[own], at):
+	case own >= 0 && reigns[own].Contains(at) && c.mayHaveLeftOffice(reigns[own], at):
 		setLeader(run.RoleLastLeader, reigns[own])
 	case own >= 0 && reigns[own].Contains(at):
 		setLeader(run.RoleLeader, reigns[own])
@@ -107,7 +104,8 @@ func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64
 			state.Leader = reigns[latest].node
 			state.Term = reigns[latest].term
 		}
-		if isOwnProcess && c.mayNotKnowSuccessor(reigns[own], at) {
+		stillClaims := c.rec.Testbed.Leaders.Claims(node, shard, at)
+		if isOwnProcess && (stillClaims || c.mayNotKnowSuccessor(reigns[own], at)) {
 			state.Role = run.RoleFormerLeader
 		}
 	}
@@ -117,6 +115,13 @@ func (c *cluster) setRole(state *run.NodeState, node string, shard int, at int64
 func (c *cluster) surelyLeads(r reign, at int64) bool {
 	recently := run.Span{Start: max(at-probeLag, r.Start), End: at}
 	return !c.mayHaveSteppedDown(r, at) && !c.hadOutage(r.node, recently)
+}
+
+// mayHaveLeftOffice is like mayHaveSteppedDown, but also distrusts a probe that does not ask the node, in an outage.
+func (c *cluster) mayHaveLeftOffice(r reign, at int64) bool {
+	program := c.rec.ProgramOf(r.node)
+	isInferred := program.Leader.Log != "" || program.FindsLeaderByWrites()
+	return c.mayHaveSteppedDown(r, at) || (isInferred && !c.surelyLeads(r, at))
 }
 
 // mayHaveSteppedDown reports whether the next probe after a time found that a running node no longer led.
@@ -132,79 +137,4 @@ func (c *cluster) mayNotKnowSuccessor(r reign, at int64) bool {
 		return f.IsOutage && slices.Contains(f.nodes(), r.node) && f.Start <= r.End && at < f.Span.End+recentTime
 	}
 	return at < r.End+recentTime || slices.ContainsFunc(c.faults, hidesSuccessor)
-}
-
-// loggedReigns returns the leaderships that the nodes logged and the probe did not see. Of two nodes that both claim to
-// lead without a term, the probe keeps the earlier one. With several shards, a line may be about any of them.
-func (c *cluster) loggedReigns(s *subject, logs logExcerpt) (reigns []reign) {
-	if len(c.reigns) > 1 {
-		return nil
-	}
-
-	for _, node := range c.rec.Nodes.Names() {
-		for _, line := range logs.lines[node] {
-			if line.topic == nodelog.TopicElected && c.isUnseenElection(node, line, logs) {
-				span := run.Span{Start: line.Time.End, End: c.endOfLoggedReign(node, line, logs, s.span.End)}
-				reigns = append(reigns, reign{Span: span, node: node})
-			}
-		}
-	}
-
-	slices.SortFunc(reigns, func(a, b reign) int { return cmp.Compare(a.Start, b.Start) })
-	return reigns
-}
-
-// isUnseenElection reports whether a line is about the node's own election, and the probe has missed that. Some stores
-// log the same words on every node, or on the followers of a leader that the probe sees.
-func (c *cluster) isUnseenElection(node string, line logLine, logs logExcerpt) bool {
-	around := line.Time.Widen(probeLag)
-	isSeen := func(r reign) bool { return around.Contains(r.Start) || (r.node == node && r.Touches(around)) }
-	isSameNews := func(other logLine) bool { return other.topic == nodelog.TopicElected && other.Time.Touches(around) }
-
-	for peer, lines := range logs.lines {
-		if peer != node && slices.ContainsFunc(lines, isSameNews) {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(c.reigns[0], isSeen)
-}
-
-// endOfLoggedReign returns when the probe next saw a leader, or the node exited or stepped down, but at most limit.
-func (c *cluster) endOfLoggedReign(node string, elected logLine, logs logExcerpt, limit int64) int64 {
-	ends := []int64{limit}
-	for _, seen := range c.reigns[0] {
-		if seen.Start > elected.Time.Start {
-			ends = append(ends, seen.Start)
-		}
-	}
-	for _, down := range c.downs {
-		if down.Began.Node == node && down.Start > elected.Time.Start {
-			ends = append(ends, down.Start)
-		}
-	}
-	for _, later := range logs.lines[node] {
-		if later.topic == nodelog.TopicStepDown && later.LineNumber > elected.LineNumber {
-			ends = append(ends, later.Time.Start)
-		}
-	}
-	return max(slices.Min(ends), elected.Time.End)
-}
-
-// correctRole uses a node's log where the leader probe has missed its election or its step-down.
-func (s *subject) correctRole(step run.StoryStep, lines []logLine) {
-	state := step.State
-	isOwn := func(r reign) bool { return r.node == step.Node && r.Contains(step.At) }
-	if state.Role != run.RoleLeader && slices.ContainsFunc(s.loggedReigns, isOwn) {
-		state.Role = run.RoleLoggedLeader
-		state.Leader, state.Term, state.ElectedAt = "", 0, 0
-		return
-	}
-
-	last := lastIndex(lines, func(l logLine) bool {
-		return (l.topic == nodelog.TopicElected || l.topic == nodelog.TopicStepDown) && l.Time.Start <= step.At
-	})
-	hasSteppedDown := last >= 0 && lines[last].topic == nodelog.TopicStepDown && lines[last].Time.End > state.ElectedAt
-	if state.Role == run.RoleLeader && hasSteppedDown {
-		state.Role = run.RoleLastLeader
-	}
 }

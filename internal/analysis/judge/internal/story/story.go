@@ -116,11 +116,10 @@ func tellAll(c *cluster, subjects []*subject) (stories []*run.Story) {
 func tell(c *cluster, s *subject, logs logExcerpt) *run.Story {
 	story := &run.Story{Span: s.span, Title: s.title, Key: s.key}
 	story.Notes = append(c.describeStableLeader(s), s.notes...)
-	s.loggedReigns = c.loggedReigns(s, logs)
 	story.Lanes = c.lanes(s)
 	story.FirstLog = logs.firstLine[s.suspectNode()]
 
-	c.addNodeStates(s, logs)
+	c.addNodeStates(s)
 	candidates := slices.Concat(
 		s.steps, c.faultSteps(s), c.restartSteps(s), c.electionSteps(s), c.positionSteps(s), logs.steps(c, s))
 	slices.SortStableFunc(candidates, func(a, b run.StoryStep) int {

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -168,11 +169,12 @@ var storyCases = []struct {
 		`✗ 1.000s n1 put "v1" → ok after 10ms (last known leader in term 1)
 		1.200s f1 process.kill on n2 until 1.500s
 		1.900s n2 became the leader
-		✗ 2.000s n2 get → no value, out of date (leader by its own log; restarted 500ms before)`,
+		✗ 2.000s n2 get → no value, out of date (restarted 500ms before)`,
 	},
 	{
 		"the probe still sees a leader that is cut off, so the others may not follow it",
 		func(r *testRun) {
+			r.plan.Target.Program = &plan.Program{Leader: plan.Question{Log: "elected"}}
 			r.isolate(1000, 5000, "n1")
 			r.log(1500, "n1", "stepping down")
 			r.put(2000, "n1", "v1")
@@ -209,7 +211,7 @@ var storyCases = []struct {
 		✗ 6.000s n2 get → no value, out of date (follower of n1 in term 1)`,
 	},
 	{
-		"a node restarts with another clock, after a leader that only its log shows",
+		"a node restarts with another clock, and a log line is no election",
 		func(r *testRun) {
 			r.events = slices.DeleteFunc(r.events, func(e run.Event) bool { return e.Type == run.LeaderChanged })
 			r.leader(-1, "n1", 0)
@@ -224,7 +226,7 @@ var storyCases = []struct {
 		1.500s n2 became the leader
 		2.000s f1 clock.offset on n3 until 9.000s
 		2.010s n3 exits: killed by SIGKILL; starts again after 10ms
-		3.000s n3 is seen as the new leader, after n2
+		3.000s n3 is seen as the new leader, after n1
 		✗ 6.000s n3 get → no value, out of date (leader)`,
 	},
 	{

@@ -27,8 +27,6 @@ type subject struct {
 	span        run.Span
 	// missed is the time from the acknowledgement of a write to the reply that lacks it. It is empty without those.
 	missed run.Span
-
-	loggedReigns []reign // see [cluster.loggedReigns]
 }
 
 // evidence returns the steps that prove the violation or the failure, in the order of time. There is at least one.
