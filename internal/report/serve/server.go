@@ -24,6 +24,7 @@ import (
 
 	"brownout/internal/report/html"
 	"brownout/internal/report/theme"
+	"brownout/internal/run"
 )
 
 // A Site serves the runs of one directory.
@@ -88,7 +89,9 @@ func (s *Site) Handler() http.Handler {
 	mux.HandleFunc("GET /theme.css", serveStylesheet)
 	mux.HandleFunc("GET /runs.json", s.serveList)
 	mux.HandleFunc("GET /beside.json", s.serveOverlay)
-	mux.HandleFunc("GET /runs/{run}", s.serveReport)
+	mux.HandleFunc("GET /runs/{run}", redirectToReport)
+	mux.HandleFunc("GET /runs/{run}/"+html.FileName, s.serveReport)
+	mux.HandleFunc("GET /runs/{run}/"+run.ViolationsDir+"/{page}", s.serveViolation)
 	return s.withSecurityChecks(mux)
 }
 
@@ -186,6 +189,11 @@ func (s *Site) acquireBuildSlot(ctx context.Context) bool {
 // it from reading other runs.
 const reportPolicy = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
+// redirectToReport leads to the address from which a report's relative links work.
+func redirectToReport(w http.ResponseWriter, r *http.Request) {
+	http.Redirect(w, r, r.URL.EscapedPath()+"/"+html.FileName, http.StatusTemporaryRedirect)
+}
+
 func (s *Site) serveReport(w http.ResponseWriter, r *http.Request) {
 	fsys, err := s.runs.open(r.PathValue("run"))
 	if err != nil {
@@ -203,9 +211,29 @@ func (s *Site) serveReport(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	servePageOfRun(w, r, b)
+}
+
+// serveViolation serves a page to which a report links, such as porcupine's.
+func (s *Site) serveViolation(w http.ResponseWriter, r *http.Request) {
+	fsys, err := s.runs.open(r.PathValue("run"))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusNotFound)
+		return
+	}
+
+	page, err := fs.ReadFile(fsys, run.ViolationsDir+"/"+r.PathValue("page"))
+	if err != nil || !strings.HasSuffix(r.PathValue("page"), ".html") {
+		http.NotFound(w, r)
+		return
+	}
+	servePageOfRun(w, r, page)
+}
+
+func servePageOfRun(w http.ResponseWriter, r *http.Request, page []byte) {
 	w.Header().Set("Content-Security-Policy", reportPolicy)
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(page))
 }
 
 // serveJSON sends v as JSON with an ETag, so that a browser that has the same content gets no body.

@@ -9,9 +9,11 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"brownout/internal/dev/needs"
@@ -156,6 +158,29 @@ func TestServerServesOnlyItsOwnPagesAndRunReports(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(dir, "run-fail", html.FileName)); err == nil {
 		t.Error("a page was written into a run's directory")
+	}
+}
+
+func TestServedReportLeadsToThePagesOfItsViolations(t *testing.T) {
+	dir := newRunsDir(t)
+	pages := fstest.MapFS{"1.porcupine.html": {Data: []byte("drawn")}, "1.json": {}}
+	if err := os.CopyFS(filepath.Join(dir, "run-violation", run.ViolationsDir), pages); err != nil {
+		t.Fatal(err)
+	}
+	s := openSite(t, dir, "127.0.0.1:0")
+
+	const link = "violations/1.porcupine.html"
+	_, _, redirect := get(s, "/runs/run-violation")
+	_, report, _ := get(s, redirect.Get("Location"))
+	_, page, header := get(s, path.Join(path.Dir(redirect.Get("Location")), link))
+	if !strings.Contains(report, `href="`+link) || page != "drawn" || header.Get("Content-Security-Policy") != reportPolicy {
+		t.Errorf("the report lacks the link, or it leads to %q with the headers %v", page, header)
+	}
+
+	for _, name := range []string{"1.json", "2.html", "..%2freport.html", "..%2f..%2frun-pass%2freport.html"} {
+		if code, _, _ := get(s, "/runs/run-violation/violations/"+name); code != http.StatusNotFound {
+			t.Errorf("%s: status %d", name, code)
+		}
 	}
 }
 

@@ -58,7 +58,7 @@ function row(run) {
 		box.ariaLabel = `show ${run.run} side by side with others`;
 		choose.append(box);
 		const link = document.createElement("a");
-		link.href = `runs/${encodeURIComponent(run.run)}`;
+		link.href = `runs/${encodeURIComponent(run.run)}/report.html`;
 		link.textContent = run.scenario || run.run;
 		scenario.append(link, element("small", run.target));
 	}
