@@ -78,6 +78,36 @@ var demoRecording = recording{
 	},
 }
 
+// etcdViolationRecording has the logs of a third-party store, for the tests of the report in a browser.
+var etcdViolationRecording = recording{
+	name:  "etcd-stale-read",
+	files: slices.Concat(judgedFiles, []string{run.TelemetryFile, run.LogMarksFile, "nodes/*/stderr.log"}),
+	record: func(t *testing.T) string {
+		dir, _ := writeScenario(t, etcdViolationScenario)
+		if res, _ := runForJSON[run.Result](t, dir, "run", "scenario.yaml", "--out", "r"); res.Verdict != run.Violation {
+			t.Fatalf("%s: %s", res.Verdict, res.Why)
+		}
+		return filepath.Join(dir, "r")
+	},
+}
+
+// etcdViolationScenario expects more than etcd guarantees: an isolated node answers serializable reads.
+const etcdViolationScenario = `
+version: 1
+name: etcd-serializable-reads
+target: {kind: etcd, nodes: 3, config: {reads: serializable, heartbeat: 50ms, election: 500ms}}
+workload:
+  keys: {count: 2}
+  load: {rate: 10/s}
+  endpoints: any
+timeline:
+  baseline: 1s
+  faults: [{at: 0s, for: 3s, net.partition: {isolate: leader, plane: peer}}]
+  recovery: 1s
+expect: [linearizable]
+seed: 1
+`
+
 var profileRecording = recording{
 	name:   "profile",
 	files:  []string{"*.json", "*.yaml", "scenarios/*", "runs/*/" + sweep.TrialsFile},
@@ -90,7 +120,10 @@ func TestAccuracyRecordOutputOfCommands(t *testing.T) {
 		t.Skip("overwrites the recordings: run make record")
 	}
 	needs.Host(t, needs.Root)
-	all := []recording{slowFsyncRecording, networkLessonRecording, mitigationsRecording, profileRecording, demoRecording}
+	all := []recording{
+		slowFsyncRecording, networkLessonRecording, mitigationsRecording, profileRecording, demoRecording,
+		etcdViolationRecording,
+	}
 	for _, r := range all {
 		t.Run(r.name, func(t *testing.T) { r.save(t, r.record(t)) })
 	}

@@ -73,6 +73,10 @@ type Result struct {
 	// which brownout was started. Older results lack it.
 	Reproduce string `json:"reproduce,omitempty"`
 
+	// SeeksFailures is set if the faults are meant to break the store, as in a hunt or with timeline.needs_failover.
+	// Their latencies then matter little.
+	SeeksFailures bool `json:"seeks_failures,omitempty"`
+
 	Recording bool `json:"recording,omitempty"` // see [Manifest.Recording]
 }
 
@@ -254,10 +258,21 @@ type Ops struct {
 	// NotMeasured is set if no summary of the load tool lies wholly in the interval, or if the clients' link did not show
 	// the tool's requests. The counts, the rate and the mean are then unknown.
 	NotMeasured bool `json:"not_measured,omitempty"`
+	// IsTooShort is set if the interval is so short that a few replies to earlier requests decide its rate.
+	IsTooShort bool `json:"too_short,omitempty"`
 
 	// AdjustedRate is Rate without the chance of an open loop's arrivals. It is set only for all kinds together.
 	AdjustedRate float64 `json:"adjusted_rate_per_s,omitempty"`
 }
+
+// MarkIfTooShort sets IsTooShort for an interval of the given length.
+func (o *Ops) MarkIfTooShort(length int64) {
+	const minLength = 100e6
+	o.IsTooShort = o.IsTooShort || (o.Rate > 0 && length < minLength)
+}
+
+// HasRate reports whether the rate is worth showing.
+func (o Ops) HasRate() bool { return !o.NotMeasured && !o.IsTooShort }
 
 // Throughput returns the rate by which to compare periods.
 func (o Ops) Throughput() float64 { return cmp.Or(o.AdjustedRate, o.Rate) }

@@ -122,6 +122,12 @@ func (r *Result) Upgrade() {
 	if reads := r.Consistency.FollowerReads; r.Unclaimed == nil && reads.CountStale() > 0 {
 		r.Unclaimed = []Unclaimed{{Check: LinearizableCheck, Count: reads.CountStale(), Text: reads.Note()}}
 	}
+	for _, p := range r.Phases {
+		for kind, ops := range p.Ops {
+			ops.MarkIfTooShort(p.End - p.Start)
+			p.Ops[kind] = ops
+		}
+	}
 	for i := range r.Faults {
 		if f := &r.Faults[i]; f.Provider == "" && f.Remedy == "" {
 			f.Remedy = extractRemedy(f.Why)

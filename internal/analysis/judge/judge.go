@@ -167,6 +167,7 @@ func buildResult(
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
 	}
 	res.Stopped = earlyStop(rec)
+	res.SeeksFailures = rec.Plan.NeedsFailover || rec.Plan.Search != nil
 	res.Restarts = countRestarts(rec)
 	res.LeaderChanges = len(loadmetrics.LeaderChanges(rec))
 	res.ClientErrors = rec.History.Errors.MostCommon()

@@ -1,7 +1,9 @@
 package html
 
 import (
+	"archive/zip"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,7 +12,9 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/dev/needs"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -61,6 +65,49 @@ func TestExternalReportPagesRenderAndRespondToInputInABrowser(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	t.Logf("%s", out)
+}
+
+// TestExternalStoryOfEtcdLeadsToItsLogsInEachBrowser runs the checks in web/test/story.js on a recorded violation.
+func TestExternalStoryOfEtcdLeadsToItsLogsInEachBrowser(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+	t.Parallel()
+	needs.Host(t, needs.Browser("web"))
+
+	recording, err := zip.OpenReader("../../../cmd/brownout/testdata/recordings/etcd-stale-read.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer recording.Close()
+
+	dir := filepath.Join(t.TempDir(), "run")
+	if err := os.CopyFS(dir, recording); err != nil {
+		t.Fatal(err)
+	}
+	res, err := judge.Judge(t.Context(), run.FS(dir), judge.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	report, mailedCopy := filepath.Join(dir, FileName), filepath.Join(t.TempDir(), FileName)
+	if err := errors.Join(text.WriteReports(dir, run.FS(dir), res), Write(dir, report), Write(dir, mailedCopy)); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, browser := range []string{"chromium", "firefox-esr"} {
+		t.Run(browser, func(t *testing.T) {
+			program, err := exec.LookPath(browser)
+			if err != nil {
+				t.Skipf("no %s here: apt install %[1]s", browser)
+			}
+
+			out, err := exec.CommandContext(t.Context(), "node", "web/test/story.js", program, report, mailedCopy).CombinedOutput()
+			if err != nil {
+				t.Errorf("%v\n%s", err, out)
+			}
+		})
+	}
 }
 
 // injectMarkup puts hostileMarkup into every field of a run that holds text from the user or the store.

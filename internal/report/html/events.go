@@ -107,12 +107,23 @@ var eventLabels = map[run.EventType]struct {
 }
 
 // eventRows returns the events in time order, and how many were left out to bound the list.
-func eventRows(events []run.Event) (rows []eventRow, omitted int) {
+func eventRows(events []run.Event, res run.Result) (rows []eventRow, omitted int) {
+	violation, hasViolation := violationStep(res)
+	if hasViolation {
+		detail := text.StoryTitle(res.Story) + ": " + strings.TrimSpace(violation.Node+" "+text.NewStoryRow(violation).Text)
+		rows = append(rows, eventRowAt(violation.At, rankAlarm, "violation", detail))
+	}
+
 	for _, e := range events {
-		if row := newEventRow(e); row.rank != rankHidden {
+		row := newEventRow(e)
+		if e.Type == run.ViolationFound && hasViolation { // The verdict has weighed all contradictions, not just this.
+			row = eventRowAt(e.T, rankMilestone, "run stopped early", "the check during the run found a contradiction")
+		}
+		if row.rank != rankHidden {
 			rows = append(rows, row)
 		}
 	}
+
 	slices.SortStableFunc(rows, func(a, b eventRow) int { return cmp.Compare(a.rank, b.rank) })
 	omitted = max(len(rows)-maxEvents, 0)
 	rows = rows[:len(rows)-omitted]
@@ -176,12 +187,38 @@ func newEventRow(e run.Event) eventRow {
 			kind.rank = rankAlarm
 		}
 	}
+	return eventRowAt(e.T, kind.rank, strings.TrimSpace(subject+" "+kind.label), detail)
+}
+
+func eventRowAt(t int64, rank eventRank, what, detail string) eventRow {
 	return eventRow{
-		Time: formatRunTime(e.T), At: fmt.Sprint(seconds(e.T)), t: e.T, rank: kind.rank,
-		What: truncateText(strings.TrimSpace(subject+" "+kind.label), maxEventBytes), Detail: truncateText(detail,
-			maxEventBytes),
-		Class: []string{"error", "milestone", "info", ""}[kind.rank],
+		Time:   text.FormatMoment(t, false),
+		At:     fmt.Sprint(seconds(t)),
+		What:   truncateText(what, maxEventBytes),
+		Detail: truncateText(detail, maxEventBytes),
+		Class:  []string{"error", "milestone", "info", ""}[rank],
+		t:      t,
+		rank:   rank,
 	}
+}
+
+// eventsAmongLogLines returns the important events, and the steps of the stories that are neither events nor lines.
+func eventsAmongLogLines(events []eventRow, res run.Result) []eventRow {
+	var rows []eventRow
+	for _, step := range drawnSteps(res) {
+		if step.Log == nil && step.Fault == nil && step.Election == nil {
+			what := strings.TrimSpace(step.Node + " " + text.NewStoryRow(step).Text)
+			rows = append(rows, eventRowAt(step.At, rankMilestone, what, ""))
+		}
+	}
+	for _, e := range events {
+		if e.rank <= rankMilestone {
+			rows = append(rows, e)
+		}
+	}
+
+	slices.SortStableFunc(rows, func(a, b eventRow) int { return cmp.Compare(a.t, b.t) })
+	return slices.Compact(rows) // Stories may share a step.
 }
 
 // isUnexpectedExit reports whether an event is a node exit that neither a fault nor brownout caused.
@@ -192,9 +229,6 @@ func isUnexpectedExit(e run.Event) bool {
 	d, err := run.Unpack[run.ExitData](e)
 	return err == nil && !d.Expected
 }
-
-// formatRunTime formats a time since the start of the run in seconds, with a fixed three decimals.
-func formatRunTime(ns int64) string { return fmt.Sprintf("%.3fs", seconds(ns)) }
 
 // truncateText returns s truncated to about n bytes at a character boundary, with an ellipsis if it was longer.
 func truncateText(s string, n int) string {

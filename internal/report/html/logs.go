@@ -7,13 +7,12 @@ import (
 	"html/template"
 	"math"
 	"math/bits"
-	"path"
 	"slices"
 	"strings"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/escape"
-	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
 )
@@ -25,23 +24,24 @@ const (
 	maxExcerpts          = 4
 	maxAnchors           = 60         // the maximum number of faults around whose start and end log lines are kept
 	maxExcerptDistanceNS = int64(3e9) // how far from a failure's time the lines of its excerpt may be, in ns
-	logRateSlices        = 120
+	maxLogRateSlices     = 120
+	minLogRateSliceNS    = 250e6 // a line without a timestamp is dated no more precisely
 )
 
 // nodeLogs holds the log lines of all nodes that are candidates for the page.
 type nodeLogs struct {
-	files        []*logFile
-	failures     []failurePoint
-	events       []eventRow // events to show between the log lines
-	sliceWidth   int64      // width of a time slice in the log-rate chart, in ns
-	hasWallClock bool       // whether the run recorded its wall-clock start
+	files    []*logFile
+	failures []failurePoint
+	events   []eventRow // events to show between the log lines
+	end      int64      // of the run, and of the log-rate chart
 }
 
 // A failurePoint is a point in time that explains why the run did not pass, such as a violation or the exit of a node.
 type failurePoint struct {
 	title string
 	at    int64
-	node  string // the node whose log is relevant; "" for all nodes
+	node  string     // the node whose log is relevant; "" for all nodes
+	story *run.Story // what led up to it, if that is known
 }
 
 // A logView is the log section of the page.
@@ -51,8 +51,7 @@ type logView struct {
 	Files        []logFileView
 	Nodes        []string
 	Shown, Total int
-	Timed        bool // whether any line has a usable timestamp
-	Dated        bool // whether the run recorded its wall-clock start
+	Timed        bool // whether any line has a time
 	Charted      bool // whether the log-rate chart is drawn
 }
 
@@ -64,15 +63,15 @@ type excerpt struct {
 
 // A logRow is a log line, or an event between the lines.
 type logRow struct {
-	Time  string // formatted time since the start of the run; "" if the line has no timestamp
+	Time  string // formatted time since the start of the run; "" if the line has none
 	At    string // the same time in seconds, for the script
 	Node  string // the node that logged the line; "" for an event
-	Place string // file and line number
+	Place string // the name of the file, and the line number
 	Text  string
 	Class string
 }
 
-// A logFileView counts the lines of one log file: those shown, all lines, and those without a timestamp.
+// A logFileView counts the lines of one log file: those shown, all lines, and those without a time.
 type logFileView struct {
 	Name                  string
 	Shown, Total, Untimed int
@@ -80,11 +79,43 @@ type logFileView struct {
 
 // readLogs scans the logs of all nodes. On an error it returns what could be read.
 func (r *runData) readLogs(res run.Result, end int64) (*nodeLogs, error) {
-	out := &nodeLogs{failures: r.failurePoints(res), sliceWidth: max(end/logRateSlices, 1e8)}
+	out := &nodeLogs{failures: r.failurePoints(res), end: end}
+	anchors, quoted := logAnchors(res, out.failures)
+	marks := nodelog.ReadMarks(r.fsys)
 	clock := nodelog.NewClock(r.events, end)
-	out.hasWallClock = !clock.Zero.IsZero()
-	var anchors []logAnchor
-	for _, f := range out.failures {
+	numSlices := min(max(end/minLogRateSliceNS, 1), maxLogRateSlices)
+
+	var errs []error
+	for _, node := range r.nodeNames() {
+		blank := logScanner{anchors: anchors, quoted: quoted, end: end, lastTime: int64(clock.From), stride: 1}
+		blank.contextLeft[priorityWarningOrEnd] = contextLines
+		if i := slices.IndexFunc(res.FailedNodes, func(n run.FailedNode) bool { return n.Node == node }); i >= 0 {
+			blank.firstError = res.FailedNodes[i].FirstError
+		}
+
+		var scanners []*logScanner
+		err := nodelog.NewLog(r.fsys, node).ScanDated(marks[node], clock, func(e nodelog.DatedEntry, isDated bool) {
+			if len(scanners) == 0 || scanners[len(scanners)-1].name != e.File {
+				s := blank
+				s.logFile = &logFile{node: node, name: e.File, keptLines: map[int]logLine{}}
+				s.linesPerSlice = make([]int, numSlices)
+				scanners = append(scanners, &s)
+			}
+			scanners[len(scanners)-1].add(e, isDated)
+		})
+		errs = append(errs, err)
+
+		for _, s := range scanners {
+			s.finish()
+			out.files = append(out.files, s.logFile)
+		}
+	}
+	return out, errors.Join(errs...)
+}
+
+// logAnchors returns the times around which lines are kept, in order, and the times of the lines that stories quote.
+func logAnchors(res run.Result, failures []failurePoint) (anchors []logAnchor, quoted map[run.LogPlace]int64) {
+	for _, f := range failures {
 		anchors = append(anchors, logAnchor{f.at, priorityFailure})
 	}
 	for _, f := range res.Faults[:min(len(res.Faults), maxAnchors)] {
@@ -92,24 +123,17 @@ func (r *runData) readLogs(res run.Result, end int64) (*nodeLogs, error) {
 			anchors = append(anchors, logAnchor{f.Start, priorityFault}, logAnchor{f.End, priorityFault})
 		}
 	}
-	slices.SortFunc(anchors, func(a, b logAnchor) int { return cmp.Compare(a.at, b.at) })
-	var errs []error
-	for _, node := range r.nodeNames() {
-		for _, name := range nodelog.NewLog(r.fsys, node).Files() {
-			f := &logFile{node: node, name: name, linesPerSlice: make([]int, end/out.sliceWidth)}
-			s := logScanner{logFile: f, clock: clock, anchors: anchors, sliceWidth: out.sliceWidth}
-			for _, failed := range res.FailedNodes {
-				if failed.Node == node {
-					s.firstError = failed.FirstError
-				}
-			}
-			errs = append(errs, s.scan(r.fsys))
-			if f.totalLines > 0 {
-				out.files = append(out.files, f)
-			}
+
+	quoted = map[run.LogPlace]int64{}
+	for _, step := range slices.Backward(drawnSteps(res)) { // The first story has the last word.
+		anchors = append(anchors, logAnchor{step.At, priorityStory})
+		if step.Log != nil {
+			quoted[step.Log.LogPlace] = step.At
 		}
 	}
-	return out, errors.Join(errs...)
+
+	slices.SortFunc(anchors, func(a, b logAnchor) int { return cmp.Compare(a.at, b.at) })
+	return anchors, quoted
 }
 
 // failurePoints returns the points in time that explain a verdict other than pass, the most important first.
@@ -117,8 +141,10 @@ func (r *runData) failurePoints(res run.Result) (out []failurePoint) {
 	if res.Verdict == run.Pass {
 		return nil
 	}
-	if v := res.Consistency.Violations; len(v) > 0 {
-		out = append(out, failurePoint{title: "the violation", at: v[0].At})
+	if violation, ok := violationStep(res); ok {
+		out = append(out, failurePoint{title: "the violation", at: violation.At, story: res.Story})
+	} else if conflicts := res.Consistency.Violations; len(conflicts) > 0 { // A damaged run may have no story.
+		out = append(out, failurePoint{title: "the violation", at: conflicts[0].At})
 	}
 	for _, e := range r.events {
 		switch {
@@ -148,7 +174,7 @@ func (l *nodeLogs) buildLogView(res run.Result, budget int) *logView {
 	if l == nil || len(l.files) == 0 {
 		return nil
 	}
-	v := &logView{Excerpts: l.excerpts(res), Dated: l.hasWallClock}
+	v := &logView{Excerpts: l.excerpts(res)}
 	lines := l.selectLines(budget)
 	shown := map[*logFile]int{}
 	for _, line := range lines {
@@ -163,19 +189,30 @@ func (l *nodeLogs) buildLogView(res run.Result, budget int) *logView {
 			v.Nodes = append(v.Nodes, f.node)
 		}
 	}
-	events := l.events
+
+	if v.Timed {
+		v.Rows = l.mergeRows(lines, l.events)
+	} else {
+		v.Rows = l.mergeRows(lines, nil)
+	}
+	return v
+}
+
+// mergeRows returns lines and events in the order of time. The events must be in that order.
+func (l *nodeLogs) mergeRows(lines []logLine, events []eventRow) (rows []logRow) {
 	flush := func(until int64) {
-		for ; v.Timed && len(events) > 0 && events[0].t <= until; events = events[1:] {
+		for ; len(events) > 0 && events[0].t <= until; events = events[1:] {
 			e := events[0]
-			v.Rows = append(v.Rows, logRow{Time: e.Time, At: e.At, Text: e.What, Class: "event"})
+			rows = append(rows, logRow{Time: e.Time, At: e.At, Text: e.What, Class: "event"})
 		}
 	}
+
 	for _, line := range l.mergeByTime(lines) {
 		flush(line.sortKey)
-		v.Rows = append(v.Rows, line.row())
+		rows = append(rows, line.row())
 	}
 	flush(math.MaxInt64)
-	return v
+	return rows
 }
 
 // selectLines returns the most important lines that fit in budget bytes. It takes lines from the files round-robin, so
@@ -202,8 +239,8 @@ func (l *nodeLogs) selectLines(budget int) (out []logLine) {
 		return cmp.Or(cmp.Compare(a.priority, b.priority), cmp.Compare(a.turn, b.turn))
 	})
 	for _, c := range all {
-		text := escape.NonGraphic(template.HTMLEscapeString(c.Text))
-		budget -= logRowOverheadBytes + len(text) + 4*strings.Count(text, "+")
+		markup := escape.NonGraphic(template.HTMLEscapeString(c.Text))
+		budget -= logRowOverheadBytes + len(markup) + 4*strings.Count(markup, "+")
 		if budget < 0 { // Each "+" costs 4 extra bytes, because html/template escapes it.
 			break
 		}
@@ -267,47 +304,54 @@ func (l *nodeLogs) excerpts(res run.Result) (out []excerpt) {
 	return out[:min(len(out), maxExcerpts)]
 }
 
-// excerptAround returns the lines nearest in time to a failure, with a marker at the failure's time.
-func (l *nodeLogs) excerptAround(at failurePoint) excerpt {
-	distance := func(line logLine) int64 { return max(line.at-at.at, at.at-line.at) }
-	var near []logLine
+// excerptAround returns the lines nearest in time to a failure, and those that its story quotes. The events in between
+// and the failure itself are marked.
+func (l *nodeLogs) excerptAround(failure failurePoint) excerpt {
+	span := run.Span{Start: failure.at, End: failure.at}.Widen(maxExcerptDistanceNS)
+	if failure.story != nil {
+		span.Start = min(span.Start, failure.story.Start)
+	}
+
+	var quoted, near []logLine
 	for _, f := range l.files {
 		for _, line := range f.lines() {
-			if f.timedLines > 0 && (at.node == "" || at.node == f.node) && distance(line) <= maxExcerptDistanceNS {
+			switch {
+			case f.timedLines == 0, !span.Contains(line.at), failure.node != "" && failure.node != f.node:
+			case failure.story != nil && line.priority == priorityQuoted:
+				quoted = append(quoted, line)
+			default:
 				near = append(near, line)
 			}
 		}
 	}
+
+	distance := func(line logLine) int64 { return max(line.at-failure.at, failure.at-line.at) }
 	slices.SortStableFunc(near, func(a, b logLine) int { return cmp.Compare(distance(a), distance(b)) })
-	e := excerpt{Title: fmt.Sprintf("Around %s, at %s", at.title, quantity.TimeOffset(at.at))}
-	before := 0
-	for _, line := range l.mergeByTime(near[:min(len(near), 2*contextLines)]) {
-		e.Rows = append(e.Rows, line.row())
-		if line.at <= at.at {
-			before = len(e.Rows)
-		}
+	lines := append(quoted, near[:min(len(near), 2*contextLines)]...)
+	if lines == nil {
+		return excerpt{}
 	}
-	if len(e.Rows) > 0 {
-		marker := logRow{
-			Time: formatRunTime(at.at), At: fmt.Sprint(seconds(at.at)), Text: at.title,
-			Class: "event culprit",
-		}
-		e.Rows = slices.Insert(e.Rows, before, marker)
-	}
-	return e
+
+	first := slices.MinFunc(lines, func(a, b logLine) int { return cmp.Compare(a.at, b.at) }).at
+	events := slices.DeleteFunc(slices.Clone(l.events), func(e eventRow) bool { return e.t < first || e.t >= failure.at })
+	marker := eventRowAt(failure.at, rankAlarm, failure.title, "")
+	rows := l.mergeRows(lines, append(events, marker))
+
+	isMarker := func(row logRow) bool { return row.Node == "" && row.At == marker.At }
+	rows[slices.IndexFunc(rows, isMarker)].Class += " culprit"
+	return excerpt{Title: fmt.Sprintf("Around %s, at %s", failure.title, marker.Time), Rows: rows}
 }
 
 func (l logLine) row() logRow {
 	row := logRow{
-		Node: l.file.node, Text: l.Text, Class: []string{"info", "warning", "error", "error"}[l.Severity()],
-		Place: fmt.Sprintf("%s:%d", strings.TrimSuffix(path.Base(l.file.name), ".log"), l.LineNumber),
+		Node:  l.file.node,
+		Text:  l.Text,
+		Class: []string{"info", "warning", "error", "error"}[l.Severity()],
+		Place: text.NameLogPlace(l.Place()),
 	}
-	if l.hasTimestamp {
-		row.Time = formatRunTime(l.at)
+	if l.hasTime {
+		row.Time = text.FormatMoment(l.at, l.IsRough())
 		row.At = fmt.Sprint(seconds(l.at))
-	}
-	if l.hasTimestamp && l.hasCoarseTime {
-		row.Time = fmt.Sprintf("≈%.0fs", seconds(l.at))
 	}
 	return row
 }
@@ -333,9 +377,10 @@ func (l *nodeLogs) rateChart() Chart {
 				Line{Text: name, Colour: seriesColours[i], Values: make(Numbers, len(f.linesPerSlice))})
 		}
 		c.X = c.X[:0]
+		width := l.end / int64(len(f.linesPerSlice))
 		for k, n := range f.linesPerSlice {
-			c.X = append(c.X, seconds(int64(k)*l.sliceWidth+l.sliceWidth/2))
-			c.Lines[i].Values[k] += float64(n) / (float64(l.sliceWidth) / 1e9)
+			c.X = append(c.X, seconds(int64(k)*width+width/2))
+			c.Lines[i].Values[k] += float64(n) / (float64(width) / 1e9)
 		}
 	}
 	return c

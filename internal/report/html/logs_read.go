@@ -2,13 +2,11 @@ package html
 
 import (
 	"cmp"
-	"errors"
-	"io/fs"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
+	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
 )
 
@@ -17,11 +15,13 @@ import (
 type logPriority int
 
 const (
-	priorityFailure      logPriority = iota
-	priorityError                    // errors, and the lines around the first fatal line
-	priorityFault                    // lines around the start or end of a fault
-	priorityWarningOrEnd             // warnings, and the first and last lines of a file
-	prioritySampled                  // an evenly spaced sample of the remaining lines
+	priorityQuoted logPriority = iota // the lines that a story quotes
+	priorityFailure
+	priorityError        // errors, and the lines around the first fatal line
+	priorityStory        // lines around a step of a story
+	priorityFault        // lines around the start or end of a fault
+	priorityWarningOrEnd // warnings, and the first and last lines of a file
+	prioritySampled      // an evenly spaced sample of the remaining lines
 )
 
 // Limits on how much of each log file is kept.
@@ -35,25 +35,24 @@ const (
 
 // A logLine is a line of a node's log that may be shown.
 type logLine struct {
-	nodelog.Entry
+	nodelog.DatedEntry
 	file *logFile
-	// at is the time since the start of the run, in ns. A line without a timestamp inherits the time of the previous
-	// line, which is used only for ordering.
-	at            int64
-	sortKey       int64 // sort key among the lines of all files; set by mergeByTime
-	hasTimestamp  bool
-	hasCoarseTime bool // whether the timestamp has a resolution of whole seconds
-	priority      logPriority
+	// at is the time since the start of the run, in ns. A line without a time inherits that of the previous line, which
+	// is used only for ordering.
+	at       int64
+	sortKey  int64 // sort key among the lines of all files; set by mergeByTime
+	hasTime  bool
+	priority logPriority
 }
 
 // A logFile holds the lines selected from one log file, and statistics about the whole file.
 type logFile struct {
 	node, name             string
-	totalLines, timedLines int             // lines in the file, and those with a usable timestamp
+	totalLines, timedLines int             // lines in the file, and those with a time
 	keptLines              map[int]logLine // the selected lines, by line number
 	failureLine            int             // number of the line that explains the node's failure; 0 if there is none
 	firstFatalLine         int             // number of the first fatal line; 0 if there is none
-	linesPerSlice          []int           // number of timestamped lines in each time slice
+	linesPerSlice          []int           // number of lines in each time slice
 }
 
 // A logAnchor is a point in time around which log lines are kept, with the priority that those lines get.
@@ -65,11 +64,11 @@ type logAnchor struct {
 // A logScanner selects lines from one file in a single pass and in bounded memory.
 type logScanner struct {
 	*logFile
-	clock nodelog.Clock
 	// firstError is the error that the result reports for this node, or "".
 	firstError string
-	anchors    []logAnchor // anchors that the scan has not reached yet, in time order
-	sliceWidth int64       // width of a time slice, in ns
+	anchors    []logAnchor            // anchors that the scan has not reached yet, in time order
+	quoted     map[run.LogPlace]int64 // the time that a story gives each line that it quotes
+	end        int64                  // of the run
 
 	lastTime    int64
 	recentLines []logLine                // the previous contextLines lines
@@ -82,12 +81,8 @@ type logScanner struct {
 	stride int
 }
 
-func (s *logScanner) scan(fsys fs.FS) error {
-	s.keptLines = map[int]logLine{}
-	s.stride = 1
-	s.lastTime = int64(s.clock.From)
-	s.contextLeft[priorityWarningOrEnd] = contextLines
-	err := nodelog.Scan(fsys, s.name, s.add)
+// finish keeps the lines that only the end of the file selects.
+func (s *logScanner) finish() {
 	for _, a := range s.anchors { // The remaining anchors are later than the last line.
 		s.keepRecent(a.priority)
 	}
@@ -95,25 +90,33 @@ func (s *logScanner) scan(fsys fs.FS) error {
 	for _, l := range s.sample {
 		s.keep(l, prioritySampled)
 	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
-func (s *logScanner) add(e nodelog.Entry) {
-	l := logLine{Entry: e, file: s.logFile}
-	var at time.Duration
-	at, l.hasCoarseTime, l.hasTimestamp = s.clock.Time(e.Text)
-	if l.hasTimestamp {
-		s.lastTime = int64(at)
-		s.timedLines++
-		if i := s.lastTime / s.sliceWidth; at >= 0 && i < int64(len(s.linesPerSlice)) {
-			s.linesPerSlice[i]++
-		}
+// date returns a line with its time, and counts it in the log rate.
+func (s *logScanner) date(e nodelog.DatedEntry, isDated bool) logLine {
+	isSomeTimeBeforeLoad := e.IsRough() && e.Time.End < 0
+	if !isDated || isSomeTimeBeforeLoad {
+		return logLine{DatedEntry: e, file: s.logFile, at: s.lastTime}
 	}
-	l.at = s.lastTime
-	for ; l.hasTimestamp && len(s.anchors) > 0 && s.anchors[0].at <= l.at; s.anchors = s.anchors[1:] {
+
+	s.lastTime = e.Time.Start + e.Time.Length()/2
+	if at, isQuoted := s.quoted[e.Place()]; isQuoted {
+		s.lastTime = at
+	}
+
+	s.timedLines++
+	if 0 <= s.lastTime && s.lastTime < s.end {
+		s.linesPerSlice[s.lastTime*int64(len(s.linesPerSlice))/s.end]++
+	}
+	return logLine{DatedEntry: e, file: s.logFile, at: s.lastTime, hasTime: true}
+}
+
+func (s *logScanner) add(e nodelog.DatedEntry, isDated bool) {
+	l := s.date(e, isDated)
+	if _, isQuoted := s.quoted[e.Place()]; isQuoted {
+		s.keep(l, priorityQuoted)
+	}
+	for ; l.hasTime && len(s.anchors) > 0 && s.anchors[0].at <= l.at; s.anchors = s.anchors[1:] {
 		s.keepContext(s.anchors[0].priority)
 	}
 	if s.failureLine == 0 && e.Is(s.firstError) {

@@ -169,7 +169,7 @@ func TestTruncatedEventListKeepsUnexpectedNodeExit(t *testing.T) {
 		T: 1e9, Type: run.NodeExited, Node: "n1", Text: "exit code 1", Tail: []string{"tail"},
 		Data: run.Pack(run.ExitData{ExitCode: 1}),
 	})
-	rows, omitted := eventRows(events)
+	rows, omitted := eventRows(events, run.Result{})
 	first, last := rows[0], rows[len(rows)-1]
 	if len(rows) != maxEvents || omitted != 2 || first.What != "of.a.later.version" ||
 		last.What != "n1 exited unexpectedly" || last.Detail != "exit code 1" {

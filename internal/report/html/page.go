@@ -57,7 +57,12 @@ func Write(dir, path string) error {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	text.SetReproduceCommand(&r.result, dir) // the stored command is wrong in an older run, or in one that has moved
-	b, err := render(r.buildView())
+
+	view, charts := r.buildView()
+	if absolute, err := filepath.Abs(dir); err == nil {
+		view.Directory = filepath.Base(absolute)
+	}
+	b, err := render(view, charts)
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}

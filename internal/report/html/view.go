@@ -25,6 +25,8 @@ type pageView struct {
 	Style, Program template.HTML
 	// Data is the chart data in the encoding of [encodeCharts].
 	Data string
+	// Directory is the name of the run's directory, by which the page recognizes that its files are beside it.
+	Directory string
 	// Gaps lists the content that is missing from the page because a file could not be read.
 	Gaps []MissingContent
 
@@ -40,6 +42,8 @@ type pageView struct {
 	// The first screen lists the checks, and has a table of the faults.
 	CheckList  checkList
 	FaultTable faultTableView
+	// ReplicaCheck covers both the data and the positions of the replicas.
+	ReplicaCheck struct{ Verdict, Why string }
 
 	Charted        bool // whether the history has operations to draw
 	Measured       bool // whether the result has statistics of operations
@@ -96,6 +100,7 @@ func (v *pageView) Sections() (out []section) {
 			out = append(out, section{id, title})
 		}
 	}
+	add("conflicts", v.conflictsTitle(), len(v.Conflicts) > 0)
 	add("ranking", "Ranking", v.Ranking != nil)
 	add("first", "Overview", v.Charted || len(v.CheckList.Shown)+len(v.FaultTable.Rows) > 0)
 	add("diagnosis", "Evidence", v.FaultTable.HasEvidence() || v.Bottleneck != nil)
@@ -112,6 +117,13 @@ func (v *pageView) Sections() (out []section) {
 	add("answers", "Correctness", true)
 	add("trust", "Validity", true)
 	return out
+}
+
+func (v *pageView) conflictsTitle() string {
+	if v.Story != nil {
+		return "Story"
+	}
+	return "Violation"
 }
 
 // MarksLeader reports whether a topology diagram marks a node as a leader.
@@ -142,8 +154,9 @@ var templateFuncs = template.FuncMap{
 	"word":         text.VerdictLabel,
 	"stores":       text.StoreSentences,
 	"time":         quantity.Time,
-	"opsRate":      text.FormatIfMeasured[float64],
-	"opsCount":     text.FormatIfMeasured[int64],
+	"opsRate":      text.FormatRate,
+	"clientErrors": text.DescribeClientErrors,
+	"opsCount":     text.FormatIfMeasured,
 	"percentile":   text.FormatPercentile,
 	"downtime":     text.DescribeDowntime,
 	"toolNotes":    text.LatencyTableNotes,
@@ -236,7 +249,6 @@ func (c *clientStats) add(op *history.Op) {
 // buildView reads the remaining files of the run, and returns the template's data and the charts.
 func (r *runData) buildView() (*pageView, Charts) {
 	res := text.MarkSkippedChecks(r.result)
-	res.Replicas.Verdict, res.Replicas.Why = text.DescribeReplicas(res)
 	res.FailedNodes = r.failedNodes()
 	v := &pageView{
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
@@ -244,6 +256,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 		Trust: reliabilityItems(res),
 		Notes: text.VerdictNotes(res), Measured: text.HasOperations(res), Summarized: text.HasOnlyMeanLatencies(res),
 	}
+	v.ReplicaCheck.Verdict, v.ReplicaCheck.Why = text.DescribeReplicas(res)
 	v.Ranking = r.readRanking()
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
 		v.Recovered = nil // The latency recovered but the data did not, so "recovered" would mislead.
@@ -369,14 +382,18 @@ func (r *runData) buildView() (*pageView, Charts) {
 	if !v.Summarized && !c.hasDropped { // otherwise the history lacks latencies, and only the result has the medians
 		v.Medians = c.medians.table(slices.Sorted(slices.Values(c.timeline.kinds)))
 	}
-	v.Events, v.Omitted.Events = eventRows(r.events)
+	v.Events, v.Omitted.Events = eventRows(r.events, res)
 	if v.logs != nil {
-		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events),
-			func(e eventRow) bool { return e.rank > rankMilestone })
+		v.logs.events = eventsAmongLogLines(v.Events, res)
 		v.Logs = v.logs.buildLogView(res, logBudgetBytes)
-		if v.Logs != nil && v.Logs.Timed && end >= v.logs.sliceWidth {
+		if v.Logs != nil && v.Logs.Timed && end >= minLogRateSliceNS {
 			v.Logs.Charted = true
 			data.Charts = append(data.Charts, v.logs.rateChart())
+		}
+	}
+	for _, c := range v.Conflicts {
+		if c.Story != nil {
+			c.Story.OpensLogs = v.Logs != nil
 		}
 	}
 	if text, err := readScenario(r.fsys); err == nil {

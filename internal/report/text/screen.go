@@ -48,7 +48,9 @@ func (t Terminal) fitToScreen(r run.Result) *shortReport {
 		limit = maxLinesIfPassed
 	}
 	limit += 4*max(len(groupRepetitions(r.Faults, faultID))-2, 0) + max(len(r.Expectations)-5, 0)
-	limit += max(len(DiagnosisLines(r))-max(len(r.Periods), 1), 0)
+	if showsLatency(r) {
+		limit += max(len(DiagnosisLines(r))-max(len(r.Periods), 1), 0)
+	}
 	sized := t
 	sized.Width = max(t.Width, screenColumns)
 	withoutStory := r // A story has a screen of its own.
@@ -66,7 +68,11 @@ func (t Terminal) fitToScreen(r run.Result) *shortReport {
 func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
 	s := &shortReport{t.newPrinter(), MarkSkippedChecks(r), d}
 	s.printVerdict()
-	s.printSections(s.printTimeline, s.printLatency, s.printExpectationsAndChecks)
+	availability := s.printAvailability
+	if showsLatency(r) {
+		availability = s.printLatency
+	}
+	s.printSections(s.printTimeline, availability, s.printExpectationsAndChecks)
 	if r.Story == nil {
 		s.printSections(s.printFailedNodes, func() { s.printExplanation(); s.printNextSteps() })
 		s.printEnd()
@@ -225,7 +231,9 @@ func (s *shortReport) printExplanation() {
 		}
 		s.printClippedField("Recovery", text, s.rowLimit(densityClippedNotes, 4))
 	}
-	s.printList("Diagnosis", DiagnosisLines(r))
+	if showsLatency(r) {
+		s.printList("Diagnosis", DiagnosisLines(r))
+	}
 	if st := r.Stopped; st != nil {
 		s.printClippedField("Run",
 			"stopped at "+FormatRunTime(st.Returned+st.StoppedIn)+s.runFlagHint("; --on-violation continue finishes it"),
@@ -243,7 +251,7 @@ func (s *shortReport) printNextSteps() {
 	}
 	s.printVerbatimField("Coverage", s.coverageCommand)
 	s.printVerbatimField("Report", s.ReportLocation)
-	if s.density < densityNoHints && r.Story == nil {
+	if (s.density < densityNoHints || !showsLatency(r)) && r.Story == nil {
 		s.printVerbatimField("Details", s.DetailsCommand)
 	}
 }

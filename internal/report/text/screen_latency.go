@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/expect"
 	hist "brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -35,7 +36,7 @@ func hasTransactions(r run.Result) bool {
 }
 
 func (r intervalRow) formatRate() string {
-	if r.NotMeasured {
+	if !r.HasRate() {
 		return "–"
 	}
 	return quantity.ThreeDigits(r.Throughput())
@@ -145,6 +146,30 @@ func tabulate(title string, columns []latencyColumn, rows []intervalRow) [][]str
 		}
 	}
 	return cells
+}
+
+// showsLatency reports whether the short form has the latency table and the diagnosis. A run that seeks failures leaves
+// them to --details, unless they may explain why an expectation was not met.
+func showsLatency(r run.Result) bool {
+	isUnmetLimit := func(e run.Expectation) bool {
+		parsed, err := expect.ParseFromResult(e, r)
+		return e.Verdict != run.Pass && (err != nil || parsed.CheckName("") == "")
+	}
+	return !r.SeeksFailures || slices.ContainsFunc(r.Expectations, isUnmetLimit)
+}
+
+// printAvailability prints what a reader needs from the notes on the latency table, if that is left out.
+func (s *shortReport) printAvailability() {
+	r := s.result
+	if r.Failovers != nil {
+		s.printClippedField("Failovers", r.Failovers.String(), unlimitedRows)
+	}
+	if r.LongestOutage != nil {
+		s.printClippedField("Downtime", "longest: "+DescribeOutage(*r.LongestOutage), unlimitedRows)
+	}
+	if text, count := mostFrequentError(r); count > 0 && r.Verdict != run.Pass {
+		s.printClippedField("Errors", fmt.Sprintf("most frequent (%d×): %s", count, text), 2)
+	}
 }
 
 // printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row

@@ -65,3 +65,30 @@ func TestExpectationWithoutALineIsAttributedToTheCommandLine(t *testing.T) {
 		t.Errorf("position %q, want --set", got)
 	}
 }
+
+func TestRunThatSeeksFailuresShowsLatenciesOnlyIfALimitWasMissed(t *testing.T) {
+	for name, tt := range map[string]struct {
+		seeksFailures bool
+		failed        int // position of the expectation that fails, from 1
+		want          bool
+	}{
+		"an ordinary run":        {want: true},
+		"all passed":             {seeksFailures: true},
+		"a check failed":         {seeksFailures: true, failed: 1},
+		"a latency was exceeded": {seeksFailures: true, failed: 2, want: true},
+	} {
+		r := passingResult()
+		r.SeeksFailures = tt.seeksFailures
+		r.Failovers = &run.Failovers{Outages: 2, Completed: 1}
+		r.Diagnosis = run.Diagnosis{Answer: run.AnswerSingleCause, Text: "a slow disk"}
+		if tt.failed > 0 {
+			r.Expectations[tt.failed-1].Verdict = run.Fail
+		}
+
+		screen := renderShortForm(t, r)
+		hasTable, hasDiagnosis := strings.Contains(screen, "ok/s"), strings.Contains(screen, "Diagnosis")
+		if hasTable != tt.want || hasDiagnosis != tt.want || !strings.Contains(screen, r.Failovers.String()) {
+			t.Errorf("%s: want the failovers, and latencies and diagnosis %v, in\n%s", name, tt.want, screen)
+		}
+	}
+}

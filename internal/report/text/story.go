@@ -65,7 +65,7 @@ func (t Terminal) formatSteps(s *run.Story, steps []run.StoryStep, dropped int) 
 	}
 
 	out := &shortReport{printer: t.newPrinter()}
-	out.printClippedField("Story", storyTitle(s), unlimitedRows)
+	out.printClippedField("Story", StoryTitle(s), unlimitedRows)
 	for _, row := range rows {
 		mark := escapedText(" ")
 		maxRows := 3

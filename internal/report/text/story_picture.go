@@ -19,6 +19,8 @@ type StoryPage struct {
 	Ticks  []storyTick
 	Rows   []StoryRow // the steps, and further log lines
 	Notes  []string
+
+	OpensLogs bool // the page has the list "log-lines", to which the rows and the bars lead
 }
 
 type storyLane struct {
@@ -32,6 +34,7 @@ type storyBar struct {
 	Class, Label, Tooltip string
 	X, Y, Width           float64
 	LabelX                float64
+	At                    string // the start of a period, or the time of a reply, in seconds
 
 	left, right float64 // of the bar together with its label
 }
@@ -60,7 +63,7 @@ func NewStoryPage(s *run.Story) *StoryPage {
 	}
 
 	const maxLogLength = 125 // about one row
-	page := &StoryPage{Title: storyTitle(s), Notes: s.Notes}
+	page := &StoryPage{Title: StoryTitle(s), Notes: s.Notes}
 	steps := slices.Concat(s.Steps, s.MoreLogs)
 	slices.SortStableFunc(steps, run.StoryStep.CompareTime)
 	for _, step := range steps {
@@ -167,6 +170,7 @@ func (a timeAxis) place(span run.Span, class, label string) storyBar {
 func (a timeAxis) periodBars(periods []run.StoryPeriod) (bars []storyBar) {
 	for _, p := range periods {
 		bar := a.place(p.Span, string(p.Type), nameStoryPeriod(p))
+		bar.At = formatStorySeconds(p.Start)
 		bar.Tooltip = fmt.Sprintf("%s from %s to %s", bar.Label, formatStoryTime(p.Start), formatStoryTime(p.End))
 		if p.Fault != nil {
 			bar.Tooltip = formatStoryTime(p.Start) + " " + describeStoryFault(p.Fault)
@@ -206,6 +210,7 @@ func (a timeAxis) evidenceBars(steps []run.StoryStep, node string) (bars []story
 			label = nameRequest(step.Request)
 		}
 		bar := a.place(span, "evidence", "✗ "+shorten(label, maxLabelLength))
+		bar.At = formatStorySeconds(step.At)
 		bar.Tooltip = NewStoryRow(step).Text
 		bars = append(bars, bar)
 	}

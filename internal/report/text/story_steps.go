@@ -18,11 +18,12 @@ type StoryRow struct {
 	IsEvidence       bool
 	IsLog            bool
 	Place            string // of a log line, as FILE:LINE
+	At               string // Time in seconds
 }
 
 // NewStoryRow puts a step into words.
 func NewStoryRow(step run.StoryStep) StoryRow {
-	row := StoryRow{Time: formatStoryTime(step.At), Node: step.Node, IsEvidence: step.IsEvidence}
+	row := StoryRow{Time: formatStoryTime(step.At), At: formatStorySeconds(step.At), Node: step.Node, IsEvidence: step.IsEvidence}
 
 	switch {
 	case step.Request != nil:
@@ -36,10 +37,8 @@ func NewStoryRow(step run.StoryStep) StoryRow {
 	case step.Log != nil:
 		row.Text = step.Log.Text
 		row.IsLog = true
-		row.Place = fmt.Sprintf("%s:%d", path.Base(step.Log.File), step.Log.Line)
-		if step.Log.IsTimeRough {
-			row.Time = fmt.Sprintf("≈%.1fs", float64(step.At)/1e9)
-		}
+		row.Place = NameLogPlace(step.Log.LogPlace)
+		row.Time = FormatMoment(step.At, step.Log.IsTimeRough)
 	default:
 		row.Text = RoundMeasurements(step.Text)
 	}
@@ -51,7 +50,20 @@ func NewStoryRow(step run.StoryStep) StoryRow {
 }
 
 // formatStoryTime has milliseconds, because the order of nearby steps matters.
-func formatStoryTime(ns int64) string { return fmt.Sprintf("%.3fs", float64(ns)/1e9) }
+func formatStoryTime(ns int64) string { return formatStorySeconds(ns) + "s" }
+
+func formatStorySeconds(ns int64) string { return fmt.Sprintf("%.3f", float64(ns)/1e9) }
+
+// FormatMoment formats a time of a run as a story does, so that a reader finds it in another list.
+func FormatMoment(ns int64, isRough bool) string {
+	if isRough {
+		return fmt.Sprintf("≈%.1fs", float64(ns)/1e9)
+	}
+	return formatStoryTime(ns)
+}
+
+// NameLogPlace returns a line's place among the logs of its node, as in "stderr.log:12".
+func NameLogPlace(p run.LogPlace) string { return fmt.Sprintf("%s:%d", path.Base(p.File), p.Line) }
 
 // nameRequest returns a request and its outcome in a few words, as in `put "v7" → ok`.
 func nameRequest(r *run.StoryRequest) string {
@@ -233,8 +245,8 @@ func describeCatchUp(p *run.StoryPosition) string {
 	return fmt.Sprintf("reports position %.0f, %.0f behind", p.Position, p.Lag)
 }
 
-// storyTitle returns the kind of a story's violation or failure, with its key.
-func storyTitle(s *run.Story) string { return s.Title + withLabel(" on ", s.Key) }
+// StoryTitle returns the kind of a story's violation or failure, with its key.
+func StoryTitle(s *run.Story) string { return s.Title + withLabel(" on ", s.Key) }
 
 // storyNotes returns the notes of a story. dropped is the number of its faults and elections that a view leaves out.
 func storyNotes(s *run.Story, dropped int) []string {

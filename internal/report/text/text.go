@@ -382,9 +382,8 @@ func printLatencyDetails(b *printer, r run.Result) {
 	for _, note := range append(LatencyTableNotes(r), source) {
 		b.printBullet("", note)
 	}
-	for _, e := range r.ClientErrors {
-		times := quantity.Plural(int(e.Count), "time")
-		b.printBullet("", fmt.Sprintf("client error, %s: %s (%s)", times, shorten(e.Text, 200), e.Outcome))
+	for _, errors := range DescribeClientErrors(r) {
+		b.printBullet("", "client errors: "+errors)
 	}
 }
 
@@ -396,7 +395,7 @@ func detailedColumns(r run.Result, isWide bool) []latencyColumn {
 
 	count := func(heading string, of func(run.Ops) int64) latencyColumn { return countColumn(heading, 0, of) }
 	columns := []latencyColumn{
-		{heading: "rate/s", cell: func(row intervalRow) string { return FormatIfMeasured(row.Ops, row.Rate) }},
+		{heading: "rate/s", cell: func(row intervalRow) string { return FormatRate(row.Ops) }},
 		percentileColumn("p50", func(q run.Quantiles) int64 { return q.P50 }),
 		percentileColumn("p90", func(q run.Quantiles) int64 { return q.P90 }),
 		percentileColumn("p99", func(q run.Quantiles) int64 { return q.P99 }),

@@ -29,12 +29,20 @@ func DescribeLoadTool(t run.Tool) string {
 	return words
 }
 
-// FormatIfMeasured formats a rate or a count of o as an integer. It returns a dash if o was not measured.
-func FormatIfMeasured[T int64 | float64](o run.Ops, value T) string {
+// FormatIfMeasured formats a count of o. It returns a dash if o was not measured.
+func FormatIfMeasured(o run.Ops, count int64) string {
 	if o.NotMeasured {
 		return "–"
 	}
-	return fmt.Sprint(int64(math.Round(float64(value))))
+	return fmt.Sprint(count)
+}
+
+// FormatRate formats the rate of o, without an adjustment, as an integer. It returns a dash if o has none.
+func FormatRate(o run.Ops) string {
+	if !o.HasRate() {
+		return "–"
+	}
+	return fmt.Sprint(int64(math.Round(o.Rate)))
 }
 
 // LoadToolNotes returns the notes on a latency table that name the periods without a whole summary of the load tool,

@@ -7,18 +7,26 @@ import (
 	"slices"
 
 	"brownout/checker"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // writePorcupinePage writes porcupine's visualization of a conflict on a key. The page shows the part of the history
-// that porcupine found illegal, or else the block engine's counterexample.
+// that porcupine found illegal, if that has the conflict's moment, or else the conflict's own operations.
 func writePorcupinePage(path string, v run.Conflict) error {
-	if v.Excerpt != nil {
-		v.Core = v.Excerpt
-	}
 	ops, err := decodeConflictOps(&v)
 	if err != nil || len(ops) == 0 {
 		return err
+	}
+
+	v.Core = v.Excerpt
+	excerpt, err := decodeConflictOps(&v)
+	if err != nil {
+		return err
+	}
+	completesConflict := func(o history.Op) bool { return o.Return >= v.At && slices.Contains(v.Ops, o.ID) }
+	if slices.ContainsFunc(excerpt, completesConflict) {
+		ops = excerpt
 	}
 
 	var page bytes.Buffer

@@ -18,6 +18,9 @@ type DatedEntry struct {
 	written run.Span // the period of its mark; zero without one
 }
 
+// Place returns the line's file and number.
+func (e DatedEntry) Place() run.LogPlace { return run.LogPlace{File: e.File, Line: e.LineNumber} }
+
 // IsRough reports whether the line is dated only by a period.
 func (e DatedEntry) IsRough() bool { return e.Time.Length() > 0 }
 

@@ -21,17 +21,35 @@ function centre(list, row) {
 }
 
 /**
- * Marks the first visible row at or after a time, or else the last one with a time.
+ * Marks a row of the log: the line at a place, the event at a time, the first visible row after it, or the last one.
  * @param {HTMLElement} list
  * @param {number} t
+ * @param {string} [place] a node and a line of its log, as in "n1 stderr.log:12"
  */
-function goTo(list, t) {
-	const timed = [...list.querySelectorAll("li")].filter((row) => !row.hidden && row.dataset.at);
-	const row = timed.find((row) => Number(row.dataset.at) >= t) ?? timed.at(-1);
+function goTo(list, t, place) {
+	const timed = [...list.querySelectorAll("li")].filter((row) => row.dataset.at);
+	const line = timed.find((row) => `${row.querySelector("b")?.textContent} ${row.querySelector("i")?.textContent}` === place);
+	const visible = timed.filter((row) => !row.hidden);
+	const event = visible.find((row) => row.classList.contains("event") && Number(row.dataset.at) === t);
+	const row = line ?? event ?? visible.find((row) => Number(row.dataset.at) >= t) ?? visible.at(-1);
+
 	list.querySelector(".here")?.classList.remove("here");
 	if (!row) return;
+	row.hidden = false;
 	row.classList.add("here");
 	centre(list, row);
+}
+
+/**
+ * Brings the log onto the screen at a time. The browser's Back button then returns to where the reader was.
+ * @param {HTMLElement} list
+ * @param {number} t
+ * @param {string} [place] see goTo
+ */
+function openLog(list, t, place) {
+	if (!list.querySelector("[data-at]")) return;
+	goTo(list, t, place);
+	location.assign(`#${list.id}`);
 }
 
 /**
@@ -71,10 +89,11 @@ export function startLists() {
 	const list = document.getElementById("log-lines");
 	if (!list) return;
 	document.getElementById("log-filters")?.addEventListener("input", () => filterLines(list));
-	document.addEventListener("picktime", (e) => e instanceof CustomEvent && goTo(list, e.detail));
-	document.querySelector("#events ol")?.addEventListener("click", (e) => {
-		if (Number.isNaN(timeOfRow(e)) || !list.querySelector("[data-at]") || getSelection()?.toString()) return;
-		goTo(list, timeOfRow(e));
-		list.scrollIntoView({ block: "end" });
+	document.addEventListener("picktime", (e) => e instanceof CustomEvent && openLog(list, e.detail));
+	document.addEventListener("click", (e) => {
+		const moment = e.target instanceof Element ? e.target.closest(":is(#events, .story, .excerpt) [data-at]") : null;
+		if (!moment || getSelection()?.toString()) return;
+		e.preventDefault();
+		openLog(list, Number(moment.getAttribute("data-at")), moment.getAttribute("data-place") ?? undefined);
 	});
 }

@@ -92,8 +92,15 @@ function holdLoad() {
 /** Waits until the words are on the screen: reading them must not wait for the charts. */
 const painted = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
 
-// A report that is served or was renamed has no run directory around it.
-if (!location.pathname.endsWith("/report.html")) document.querySelectorAll(".beside").forEach((at) => at.remove());
+/** Reports whether the page is in its run's directory, on a disk or on a server. A mailed copy is not. */
+function isInRunDirectory() {
+	const [parent, directory, file] = location.pathname.split("/").slice(-3);
+	const ownDirectory = document.documentElement.dataset.directory;
+	const isOfRun = parent === "runs" || decodeURIComponent(directory ?? "") === ownDirectory;
+	return isOfRun && file === "report.html";
+}
+
+if (!isInRunDirectory()) document.querySelectorAll(".beside").forEach((link) => link.removeAttribute("href"));
 startLists();
 const loaded = holdLoad();
 painted().then(read).then(start).finally(loaded);

@@ -105,6 +105,7 @@ func Tabulate(rec *record.Record, period []run.Span) run.Phase {
 	metricsOf := func(row *tableRow) run.Ops {
 		ops := row.Counts
 		ops.Rate = opstats.PerSecond(row.Completed, length)
+		ops.MarkIfTooShort(length)
 		if hasLatency && (load.Summaries == nil || load.RoundTrips != nil) { // the means of summaries have no percentiles
 			ops.Response = row.response.Quantiles()
 			ops.Service = row.service.Quantiles()

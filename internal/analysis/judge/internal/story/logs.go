@@ -52,7 +52,7 @@ func readLogs(c *cluster, spans []run.Span) []logExcerpt {
 }
 
 func (x logExcerpt) add(node string, line logLine) {
-	place := &run.LogPlace{File: line.File, Line: line.LineNumber}
+	place := new(line.Place())
 	if x.firstLine[node] == nil {
 		x.firstLine[node] = place
 	}
@@ -91,7 +91,7 @@ func (x logExcerpt) steps(c *cluster, s *subject) (steps []run.StoryStep) {
 			}
 
 			log := &run.StoryLog{
-				LogPlace:    run.LogPlace{File: line.File, Line: line.LineNumber},
+				LogPlace:    line.Place(),
 				Text:        line.message,
 				IsTimeRough: line.IsRough(),
 			}

@@ -45,7 +45,7 @@ async function use(page, say) {
  */
 async function navigate(page, say) {
 	const links = await page.locator("nav a").evaluateAll((all) => all.map((a) => a.getAttribute("href")));
-	const sections = await page.locator("main > section[id]:not(#conflicts)").evaluateAll((all) => all.map((s) => `#${s.id}`));
+	const sections = await page.locator("main > section[id]").evaluateAll((all) => all.map((s) => `#${s.id}`));
 	if (links.join() !== sections.join()) say(`the navigation has ${links}, and the page ${sections}`);
 	const ids = await page.locator(".faults .id").allTextContents();
 	const labels = (await page.locator("#response .label.fault").allTextContents()).map((text) => text.split(" ")[0]);
