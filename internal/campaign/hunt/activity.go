@@ -35,9 +35,8 @@ func (a Activity) plus(other Activity) Activity {
 
 // readActivity returns the activity of one run.
 func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity, error) {
-	activity := Activity{Clusters: 1}
+	activity := Activity{Clusters: 1, Elections: len(electionsUnderLoad(events))}
 	neverLed := slices.Clone(replicas)
-	var leaders run.LeaderTracker
 
 	for _, e := range events {
 		if e.Type == run.LoadEnded {
@@ -46,14 +45,9 @@ func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity
 		if e.Type == run.NodeExited && e.T > 0 {
 			activity.Crashes++
 		}
-		if e.Type != run.LeaderChanged {
-			continue
+		if e.Type == run.LeaderChanged {
+			neverLed = slices.DeleteFunc(neverLed, func(node string) bool { return node == e.Node })
 		}
-
-		if newLeaders, isFirst := leaders.Observe(run.NewLeaderEvent(e)); !isFirst && e.T > 0 {
-			activity.Elections += newLeaders
-		}
-		neverLed = slices.DeleteFunc(neverLed, func(node string) bool { return node == e.Node })
 	}
 	if len(neverLed) == 0 {
 		activity.WithAllLeaders = 1
@@ -64,6 +58,14 @@ func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity
 		activity.WithSnapshot = 1
 	}
 	return activity, err
+}
+
+// electionsUnderLoad returns the elections that a hunt counts, as its activity and as a state that a plan has reached.
+func electionsUnderLoad(events []run.Event) []run.LeaderEvent {
+	if end := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.LoadEnded }); end >= 0 {
+		events = events[:end]
+	}
+	return slices.DeleteFunc(run.LeadershipOf(events).Elections(), func(e run.LeaderEvent) bool { return e.At <= 0 })
 }
 
 // hasLoggedSnapshot searches the logs, because no interface reports a snapshot of any program.

@@ -1,15 +1,13 @@
 package hunt
 
 import (
-	"bufio"
-	"errors"
 	"io/fs"
 	"slices"
 	"strings"
-	"time"
 
 	"brownout/internal/campaign/search"
 	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
 	"brownout/internal/selector"
 )
 
@@ -72,7 +70,7 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
-	logs, err := readStateLogLines(fsys, events)
+	logs, err := readStateLogLines(fsys, events, s.Nodes.Names())
 	if err != nil {
 		return err
 	}
@@ -82,6 +80,7 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	}
 	t.Activity = t.Activity.plus(activity)
 
+	elections := electionsUnderLoad(events)
 	t.addActions(events)
 	verified := t.addFaults(events)
 	for _, e := range events {
@@ -125,8 +124,15 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 		met := &t.ClusterStates[at]
 		met.Plans++
 		met.Observable = met.Observable || m.logText == "" || len(logs) > 0
-		if seen(events, func(e run.Event) bool { return e.Type == m.event }) ||
-			seen(logs, func(e run.Event) bool { return m.logText != "" && strings.Contains(e.Text, m.logText) }) {
+
+		isReached := seen(events, func(e run.Event) bool { return e.Type == m.event })
+		switch {
+		case m.event == run.LeaderChanged: // That event also reports the loss of a leader.
+			isReached = slices.ContainsFunc(elections, func(e run.LeaderEvent) bool { return start <= e.At && e.At < end })
+		case m.logText != "":
+			isReached = seen(logs, func(e run.Event) bool { return strings.Contains(e.Text, m.logText) })
+		}
+		if isReached {
 			met.Met++
 			t.PlansReachingState[p.Cell]++
 		}
@@ -164,40 +170,18 @@ func (t *CoverageTally) addFaults(events []run.Event) (verified map[string]bool)
 
 // readStateLogLines returns the lines of the nodes' logs that indicate a targeted cluster state, as events of type
 // [run.Note].
-func readStateLogLines(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
-	at := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.LoadStarted })
-	if at < 0 {
-		return nil, nil
-	}
-	load, err := run.Unpack[run.LoadStartData](events[at])
-	if err != nil {
-		return nil, err
-	}
-	zero, err := time.Parse(time.RFC3339Nano, load.ZeroTime)
-	if err != nil {
-		return nil, err
-	}
-	files, err := fs.Glob(fsys, run.NodesDir+"/*/stderr.log")
-	if err != nil {
-		return nil, err
-	}
-	for _, file := range files {
-		f, err := fsys.Open(file)
-		if err != nil {
-			return nil, err
+func readStateLogLines(fsys fs.FS, events []run.Event, nodes []string) (out []run.Event, err error) {
+	marks := nodelog.ReadMarks(fsys)
+	clock := nodelog.NewClock(events, 0)
+	addIfOfState := func(line nodelog.DatedEntry, isDated bool) {
+		isShown := func(m clusterState) bool { return m.logText != "" && strings.Contains(line.Text, m.logText) }
+		if isDated && slices.ContainsFunc(clusterStates, isShown) {
+			out = append(out, run.Event{T: line.Time.Start, Type: run.Note, Text: line.Text})
 		}
-		lines := bufio.NewScanner(f)
-		for lines.Scan() {
-			stamp, text, _ := strings.Cut(lines.Text(), " ")
-			if !slices.ContainsFunc(clusterStates,
-				func(m clusterState) bool { return m.logText != "" && strings.Contains(text, m.logText) }) {
-				continue
-			}
-			if t, err := time.Parse(time.RFC3339, stamp); err == nil {
-				out = append(out, run.Event{T: int64(t.Sub(zero)), Type: run.Note, Text: text})
-			}
-		}
-		if err := errors.Join(lines.Err(), f.Close()); err != nil && !errors.Is(err, bufio.ErrTooLong) {
+	}
+
+	for _, node := range nodes {
+		if err := nodelog.NewLog(fsys, node).ScanDated(marks[node], clock, addIfOfState); err != nil {
 			return nil, err
 		}
 	}

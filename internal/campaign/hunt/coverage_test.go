@@ -30,8 +30,10 @@ func TestCoverageCountsFaultPlansAndClusterStates(t *testing.T) {
 		{Type: run.FaultFired, Fault: "f1", T: s.planStarts[0].Nanoseconds() + 1},
 		{Type: run.ReplicasEqual, T: s.planStarts[1].Nanoseconds() - 1},
 		{Type: run.FaultFired, Fault: "f2", T: s.planStarts[1].Nanoseconds() + 1},
-		// This election happens after the first plan.
-		{Type: run.LeaderChanged, T: s.planStarts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})},
+		// The first plan only loses the leader. The election happens after it.
+		leaderEvent(-1, "n1"),
+		leaderEvent(s.planStarts[0]+2, ""),
+		leaderEvent(s.planStarts[1]+2, "n2"),
 		{Type: run.FaultMeasured, Fault: "f1", Kind: "disk.delay", Bit: run.EffectVerified},
 		{Type: run.FaultMeasured, Fault: "f2", Kind: "net.delay", Bit: run.EffectVerified},
 		{Type: run.FaultFired, Fault: "f3", T: s.planStarts[2].Nanoseconds() + 1},
