@@ -268,7 +268,7 @@ type Ops struct {
 // MarkIfTooShort sets IsTooShort for an interval of the given length.
 func (o *Ops) MarkIfTooShort(length int64) {
 	const minLength = 100e6
-	o.IsTooShort = o.IsTooShort || (o.Rate > 0 && length < minLength)
+	o.IsTooShort = o.IsTooShort || (0 < length && length < minLength)
 }
 
 // HasRate reports whether the rate is worth showing.

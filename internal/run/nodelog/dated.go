@@ -14,8 +14,6 @@ type DatedEntry struct {
 	File string // relative to the run's directory
 	// Time is the instant of a precise timestamp, or else the period in which the line reached its file.
 	Time run.Span
-
-	written run.Span // the period of its mark; zero without one
 }
 
 // Place returns the line's file and number.
@@ -62,14 +60,14 @@ func (e *DatedEntry) date(clock *Clock, marks []Mark) bool {
 		return hasStamp
 	}
 
-	e.written = marks[0].Span
-	if isBeforeLoad := e.written.End < 0; isBeforeLoad {
-		e.written.Start = min(int64(clock.From), e.written.End-1)
+	written := marks[0].Span
+	if isBeforeLoad := written.End < 0; isBeforeLoad {
+		written.Start = min(int64(clock.From), written.End-1)
 	}
 
 	// A fault may have changed the node's clock, so a timestamp counts only if the marks confirm it.
-	if !hasStamp || isCoarse || !e.written.Widen(maxStampError).Contains(int64(stamp)) {
-		e.Time = e.written
+	if !hasStamp || isCoarse || !written.Widen(maxStampError).Contains(int64(stamp)) {
+		e.Time = written
 	}
 	return true
 }

@@ -1,30 +1,32 @@
 package nodelog
 
-import "brownout/internal/run"
+import "time"
 
 const (
-	// maxLinesPerMark is the number of lines between two marks above which a log is flooded.
-	maxLinesPerMark = 100
+	// A log is flooded above maxLinesPerWindow lines in floodWindow.
+	maxLinesPerWindow = 100
+	floodWindow       = int64(250 * time.Millisecond)
 	// maxShapeBytes limits the part of a line that tells it from others. Debug lines often end with a payload.
 	maxShapeBytes = 160
 )
 
 // A floodFilter finds the lines that add nothing to a flooded log: those that differ only in numbers and ids from an
-// earlier line of the same mark. A rare line in the flood thus passes.
+// earlier line of the same window. A rare line in the flood thus passes.
 type floodFilter struct {
-	written run.Span
-	lines   int
-	shapes  map[string]bool
-	buffer  []byte
+	start  int64 // of the window
+	lines  int
+	shapes map[string]bool
+	buffer []byte
 }
 
 func (f *floodFilter) isRepetition(line DatedEntry) bool {
-	if line.written != f.written || f.shapes == nil {
-		*f = floodFilter{written: line.written, shapes: map[string]bool{}}
+	// The lines of several threads may be slightly out of order.
+	if distance := line.Time.Start - f.start; max(distance, -distance) >= floodWindow || f.shapes == nil {
+		*f = floodFilter{start: line.Time.Start, shapes: map[string]bool{}}
 	}
 
 	f.lines++
-	if isMarked := line.written != (run.Span{}); !isMarked || f.lines <= maxLinesPerMark {
+	if f.lines <= maxLinesPerWindow {
 		return false
 	}
 

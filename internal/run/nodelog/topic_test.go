@@ -108,23 +108,22 @@ func TestLineIsDatedByItsTimestampOnlyIfTheMarksConfirmIt(t *testing.T) {
 }
 
 func TestFloodOfLinesIsThinnedButKeepsARareLine(t *testing.T) {
-	const floodLines, rareLine = 5000, 4321
+	const floodLines, rareLine = 2000, 1234
 
 	var text strings.Builder
 	for i := 1; i <= floodLines; i++ {
 		if i == rareLine {
-			text.WriteString("12:00:00.4321 truncating the log\n")
+			text.WriteString("12:00:00.1234 truncating the log\n")
 		} else {
 			fmt.Fprintf(&text, "12:00:00.%04d append entries: last_index=%[1]d id=f%[1]x0\n", i)
 		}
 	}
 	log := NewLog(fstest.MapFS{"nodes/n1/stderr.log": {Data: []byte(text.String())}}, "n1")
 	clock := Clock{Zero: time.Date(2026, 2, 7, 12, 0, 0, 0, time.UTC), To: time.Minute}
-	mark := Mark{Span: run.Span{End: 1e9}, Sizes: Position{int64(text.Len())}}
 
 	times := map[int]int64{}
-	log.ScanSpan([]Mark{mark}, clock, mark.Span, func(e DatedEntry) { times[e.LineNumber] = e.Time.Start })
-	if len(times) != maxLinesPerMark+2 || times[rareLine] != 432_100_000 {
+	log.ScanSpan(nil, clock, run.Span{End: 1e9}, func(e DatedEntry) { times[e.LineNumber] = e.Time.Start })
+	if len(times) != maxLinesPerWindow+2 || times[rareLine] != 123_400_000 {
 		t.Errorf("%d lines were visited, and the rare one has the time %d", len(times), times[rareLine])
 	}
 }
