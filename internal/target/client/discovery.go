@@ -129,7 +129,7 @@ func (d *leaderDiscovery) findLeader(
 			return "", ErrNoRoles
 		}
 		v := d.bestLeader(shard, failed.addr)
-		if v != nil && began.Sub(v.repliedAt) < maxClaimAge &&
+		if v != nil && began.Sub(v.repliedAt) < maxClaimAge && !d.awaitsRecordedLeader(v, failed.addr) &&
 			(v.Addr != failed.addr || v.repliedAt.After(failed.suspectedAt)) {
 			return v.Addr, nil
 		}
@@ -225,9 +225,20 @@ func (d *leaderDiscovery) winsTie(v, rival *nodeStatus, suspect string) bool {
 	if v.Addr == suspect || rival.Addr == suspect {
 		return rival.Addr == suspect
 	}
+	return d.leadsOnRecord(v)
+}
 
-	isOnRecord := func(n workload.Node) bool { return n.Name == v.Node && n.Role == "leader" }
-	return d.recordedRoles != nil && slices.ContainsFunc(d.recordedRoles(), isOnRecord)
+func (d *leaderDiscovery) leadsOnRecord(v *nodeStatus) bool {
+	isLeader := func(n workload.Node) bool { return n.Name == v.Node && n.Role == "leader" }
+	return d.recordedRoles != nil && slices.ContainsFunc(d.recordedRoles(), isLeader)
+}
+
+// awaitsRecordedLeader reports whether a claimant may only have been quicker to answer than the leader on record.
+func (d *leaderDiscovery) awaitsRecordedLeader(claimant *nodeStatus, suspect string) bool {
+	return !d.leadsOnRecord(claimant) && slices.ContainsFunc(d.nodes, func(v nodeStatus) bool {
+		isOverdue := !v.unansweredSince.IsZero() && time.Since(v.unansweredSince) >= maxClaimWait
+		return v.Addr != suspect && time.Since(v.repliedAt) >= maxVoteAge && !isOverdue && d.leadsOnRecord(&v)
+	})
 }
 
 func (d *leaderDiscovery) allAnswered() bool {

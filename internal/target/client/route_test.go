@@ -453,3 +453,28 @@ func TestResultOfARetriedRequestIncludesAttemptCountAndFirstError(t *testing.T) 
 		}
 	})
 }
+
+func TestOfTwoClaimantsClientsChooseTheLeaderOnRecord(t *testing.T) {
+	for _, recorded := range []string{"n1", "n2"} {
+		synctest.Test(t, func(t *testing.T) {
+			to := workload.Cluster{Endpoints: testEndpoints}
+			to.Nodes = func() []workload.Node { return []workload.Node{{Name: recorded, Role: "leader"}} }
+
+			d := newLeaderDiscovery(to, func(_ context.Context, node workload.Endpoint) ([]string, error) {
+				if node.Node == recorded {
+					time.Sleep(queryInterval)
+				}
+				if node.Node == "n3" {
+					return nil, nil
+				}
+				return []string{node.Addr}, nil
+			})
+			defer d.close()
+
+			got, err := d.findLeader(t.Context(), time.Now().Add(time.Second), 0, suspectLeader{})
+			if got != recorded {
+				t.Errorf("chose %q, %v; want %s, although it answers later", got, err, recorded)
+			}
+		})
+	}
+}
