@@ -95,6 +95,21 @@ func TestFailoverNeedsAWriteWithoutTheOldLeader(t *testing.T) {
 	}
 }
 
+func TestReturnOfTheOnlyNodeThatServesIsNoFailover(t *testing.T) {
+	for n1Serves, completed := range map[bool]int{true: 1, false: 0} {
+		edit := func(o *history.Op) {
+			o.Node = "n3"
+			if s <= o.Call && o.Call < 3*s {
+				o.Node = "n1"
+				o.Outcome = map[bool]history.Outcome{true: history.OK, false: history.Fail}[n1Serves && o.Call < 2*s]
+			}
+		}
+		j := newPassingJudgement(t, withPuts(t, edit), withThreeNodes("process.pause", "n1"),
+			withLeaderFrom(0, "n3"), withLeaderFrom(s, "n1"), withLeaderFrom(3*s, "n3"))
+		judgetest.AssertEqual(t, "failovers", countFailovers(j), &run.Failovers{Outages: 1, Completed: completed})
+	}
+}
+
 func TestPacketLossIsAnOutageOnlyIfTheLeaderDidNotServeThroughIt(t *testing.T) {
 	for outcome, want := range map[history.Outcome]*run.Failovers{history.OK: nil, history.Unknown: {Outages: 1}} {
 		edit := func(o *history.Op) { o.Outcome = outcome }

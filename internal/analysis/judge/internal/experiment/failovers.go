@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -53,21 +54,43 @@ func findFailover(rec *record.Record, old run.LeaderEvent, outage run.Span) (ele
 		return 0, false
 	}
 
+	isWrite := func(o *history.Op) bool { return !o.Kind.IsRead() }
+	if rec.FindOp(record.AllTime, isWrite) == nil {
+		return successor.At, true
+	}
+
 	isWithoutOldLeader := func(o *history.Op) bool {
 		// A reply that names no replica, as a proxy's, may come from the old leader until the successor leads.
-		isFromOther := o.Node != old.Node && (ReplicaSetOf(rec, o.Node) != nil || o.Call >= successor.At)
-		return outage.Contains(o.Call) && outage.Contains(o.Return) && isFromOther && isInShardOf(rec, o, old)
+		return o.Node != old.Node && (ReplicaSetOf(rec, o.Node) != nil || o.Call >= successor.At)
 	}
+	hasServed := hasWrite(rec, old, outage, isWithoutOldLeader)
+	return successor.At, hasServed && !onlyResumes(rec, successor, old, outage.Start)
+}
+
+// onlyResumes reports whether the successor also led before old, and no other node has acknowledged a write since,
+// until a time. The same node has then served all along.
+func onlyResumes(rec *record.Record, successor, old run.LeaderEvent, until int64) bool {
+	reigns := rec.Testbed.Leaders.Known().Reigns(old.Shard, run.Span{Start: math.MinInt64, End: until + 1})
+	reigns = slices.CompactFunc(reigns, func(a, b run.Reign) bool { return a.Node == b.Node })
+	if len(reigns) < 2 || reigns[len(reigns)-2].Node != successor.Node {
+		return false
+	}
+
+	isOfOther := func(o *history.Op) bool { return o.Node != successor.Node }
+	return !hasWrite(rec, old, run.Span{Start: reigns[len(reigns)-1].Start, End: until}, isOfOther)
+}
+
+// hasWrite reports whether a leader's group acknowledged a matching write that lies within a period.
+func hasWrite(rec *record.Record, leader run.LeaderEvent, period run.Span, matches func(*history.Op) bool) bool {
 	for _, ops := range []*history.Table{rec.MeasuredOps, rec.BackgroundOps} {
-		for o := range ops.During(outage.Start, outage.End) {
-			if record.IsAcknowledgedWrite(o) && isWithoutOldLeader(o) {
-				return successor.At, true
+		for o := range ops.During(period.Start, period.End) {
+			isWithin := period.Contains(o.Call) && period.Contains(o.Return)
+			if isWithin && record.IsAcknowledgedWrite(o) && isInShardOf(rec, o, leader) && matches(o) {
+				return true
 			}
 		}
 	}
-
-	isWrite := func(o *history.Op) bool { return !o.Kind.IsRead() }
-	return successor.At, rec.FindOp(record.AllTime, isWrite) == nil
+	return false
 }
 
 // isInShardOf reports whether a leader's group may have served a request.
