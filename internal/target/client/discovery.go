@@ -78,6 +78,7 @@ type nodeStatus struct {
 	queriedAt   time.Time // when the query that produced this reply was sent
 	repliedAt   time.Time // when the reply arrived; zero before the first reply
 	lastQueryAt time.Time // when the latest query was sent
+	refusedAt   time.Time // when the node last rejected a request
 
 	unansweredSince time.Time // when the first query after the node's latest answer was sent; zero if none was
 }
@@ -222,10 +223,13 @@ func (d *leaderDiscovery) bestLeader(shard int, suspect string) (best *nodeStatu
 }
 
 func (d *leaderDiscovery) winsTie(v, rival *nodeStatus, suspect string) bool {
-	if v.Addr == suspect || rival.Addr == suspect {
+	switch {
+	case v.Addr == suspect || rival.Addr == suspect:
 		return rival.Addr == suspect
+	case d.leadsOnRecord(v) != d.leadsOnRecord(rival):
+		return d.leadsOnRecord(v)
 	}
-	return d.leadsOnRecord(v)
+	return v.refusedAt.Before(rival.refusedAt) // So each claimant gets its turn.
 }
 
 func (d *leaderDiscovery) leadsOnRecord(v *nodeStatus) bool {

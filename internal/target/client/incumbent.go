@@ -59,7 +59,9 @@ func (d *leaderDiscovery) noteRefusal(shard int, addr string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
-	if current := &d.incumbents[shard]; current.node == d.statusOf(addr) {
+	node := d.statusOf(addr)
+	node.refusedAt = time.Now()
+	if current := &d.incumbents[shard]; current.node == node {
 		current.set(nil)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -476,5 +477,22 @@ func TestOfTwoClaimantsClientsChooseTheLeaderOnRecord(t *testing.T) {
 				t.Errorf("chose %q, %v; want %s, although it answers later", got, err, recorded)
 			}
 		})
+	}
+}
+
+func TestClientsTryEveryClaimantInTurn(t *testing.T) {
+	d := newLeaderDiscovery(workload.Cluster{Endpoints: testEndpoints}, nil)
+	for i := range d.nodes {
+		d.recordReply(&d.nodes[i], time.Now(), []string{d.nodes[i].Addr}, nil)
+		d.nodes[i].repliedAt = time.Now().Add(time.Hour)
+	}
+
+	var tried []string
+	for suspect := ""; len(tried) < len(d.nodes); tried = append(tried, suspect) {
+		suspect = d.bestLeader(0, suspect).Addr
+		d.noteRefusal(0, suspect)
+	}
+	if !slices.Equal(tried, []string{"n1", "n2", "n3"}) {
+		t.Errorf("tried %v", tried)
 	}
 }
