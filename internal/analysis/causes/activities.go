@@ -46,18 +46,21 @@ func readActivitiesFromLogs(fsys fs.FS, ev *runEvents) (all []storeActivity) {
 		var logEvents []logEvent
 		for _, file := range nodelog.NewLog(fsys, node.Name()).Files() {
 			clock := ev.clock
+			var flood nodelog.FloodFilter
+
 			// The error is ignored, because a node may have only one of its two log files.
 			_ = nodelog.Scan(fsys, file, func(e nodelog.Entry) {
-				message, details := splitMessage(e.Text)
-				l, ok := classifyLogMessage(message, details)
-				if !ok || len(logEvents) >= maxLogEvents {
+				at, coarse, hasTime := clock.Time(e.Text)
+				if !hasTime || len(logEvents) >= maxLogEvents || flood.IsRepetition(int64(at), e.Text) {
 					return
 				}
-				at, coarse, ok := clock.Time(e.Text)
+
+				message, details := splitMessage(e.Text)
+				l, isClassified := classifyLogMessage(message, details)
 				if coarse && l.boundary != workBegins && l.duration == 0 {
 					at += 1e9
 				}
-				if ok {
+				if isClassified {
 					logEvents = append(logEvents, logEvent{l, int64(at), shortenLogMessage(message)})
 				}
 			})

@@ -75,9 +75,9 @@ func (e *DatedEntry) date(clock *Clock, marks []Mark) bool {
 // ScanSpan calls visit for each line that the node logged during a span, file by file. It skips the repetitions in a
 // flood of lines, so that visit may be slow.
 func (l Log) ScanSpan(marks []Mark, clock Clock, span run.Span, visit func(DatedEntry)) {
-	var flood floodFilter
+	var flood FloodFilter
 	_ = l.ScanDated(marks, clock, func(line DatedEntry, isDated bool) { // A damaged file still has its first lines.
-		if isDated && span.Touches(line.Time) && !flood.isRepetition(line) {
+		if isDated && span.Touches(line.Time) && !flood.IsRepetition(line.Time.Start, line.Text) {
 			visit(line)
 		}
 	})

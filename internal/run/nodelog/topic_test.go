@@ -115,7 +115,7 @@ func TestFloodOfLinesIsThinnedButKeepsARareLine(t *testing.T) {
 		if i == rareLine {
 			text.WriteString("12:00:00.1234 truncating the log\n")
 		} else {
-			fmt.Fprintf(&text, "12:00:00.%04d append entries: last_index=%[1]d id=f%[1]x0\n", i)
+			fmt.Fprintf(&text, "12:00:00.%04d append entries: last_index=%[1]d id=f%[1]x0 key=k%c\n", i, 'a'+i%26)
 		}
 	}
 	log := NewLog(fstest.MapFS{"nodes/n1/stderr.log": {Data: []byte(text.String())}}, "n1")
