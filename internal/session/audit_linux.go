@@ -66,6 +66,7 @@ type lossDetector struct {
 type disruption struct {
 	effects plan.Effects
 	nodes   []string
+	targets []string // the nodes that all its links have in common
 	// awaitsCall is set for a fault on calls that a read may make, until it is verified.
 	awaitsCall bool
 }
@@ -88,6 +89,7 @@ func (d disruption) alsoAt(site run.Site) disruption {
 
 	slices.Sort(nodes)
 	d.nodes = slices.Compact(nodes)
+	d.targets = site.CommonEndpoints()
 	return d
 }
 
@@ -156,6 +158,7 @@ func (d *lossDetector) addActiveDisruptions(notice *workload.AuditNotice) {
 		}
 		if active.effects.Any(plan.StallsProcess | plan.DropsConnections) {
 			notice.Severed = append(notice.Severed, active.nodes...)
+			notice.Isolated = append(notice.Isolated, active.targets...)
 		}
 	}
 

@@ -51,6 +51,8 @@ type AuditNotice struct {
 	Impaired []string `json:"impaired,omitempty"`
 	// Severed lists those among them that the fault pauses or cuts off, and does not merely slow down.
 	Severed []string `json:"severed,omitempty"`
+	// Isolated leaves out those of Severed that have only lost their links to another one.
+	Isolated []string `json:"isolated,omitempty"`
 	// Handover is set if an action has just begun that may ask a leader to hand over.
 	Handover bool `json:"handover,omitempty"`
 	// Unread lists the nodes that are spared the routine untimed reads, because those could verify a fault on them that

@@ -70,6 +70,7 @@ type leaderReaders struct {
 	latest   map[nodeShard]*tenure
 	impaired []string // see [AuditNotice.Impaired]
 	severed  []string // see [AuditNotice.Severed]
+	isolated []string // see [AuditNotice.Isolated]
 }
 
 func (r *leaderReaders) shardOf(key string) int {
@@ -91,6 +92,7 @@ func (r *leaderReaders) handleNotice(n AuditNotice) (hasHitLeader bool) {
 
 	r.impaired = n.Impaired
 	r.severed = n.Severed
+	r.isolated = n.Isolated
 	for _, t := range r.latest {
 		if t.node == n.Exited { // The node's next process has never led.
 			t.abandon()
@@ -131,7 +133,7 @@ func (l *load) noteLeaderWrite(write *history.Op) {
 		t.keepAlive(write.Return, len(r.current))
 		r.askPredecessor(t, write.Key)
 	case write.Call >= t.since+int64(minTenure):
-		if l.spec.onTakeover != nil && slices.Contains(r.severed, t.node) {
+		if l.spec.onTakeover != nil && slices.Contains(r.isolated, t.node) {
 			go l.spec.onTakeover(Takeover{Leader: t.node, Successor: replica.node})
 		}
 		t.end()

@@ -372,6 +372,20 @@ func TestNewLeaderIsAskedForTheCanaries(t *testing.T) {
 	}
 }
 
+func TestWriteWhileTheLeaderIsIsolatedIsReportedAsATakeover(t *testing.T) {
+	for isolated, want := range map[string][]Takeover{"n1": {{Leader: "n1", Successor: "n2"}}, "n3": nil} {
+		var got []Takeover
+		runUntimedTest(t, func(test *untimedTest) {
+			test.store.n2Leads = period{2 * time.Second, 6 * time.Second}
+			test.notice.Isolated = []string{isolated}
+			test.spec.onTakeover = func(takeover Takeover) { got = append(got, takeover) }
+		})
+		if !slices.Equal(got, want) {
+			t.Errorf("%s is isolated: got %v, want %v", isolated, got, want)
+		}
+	}
+}
+
 func TestOldLeaderIsCheckedForLongerIfFollowersRefuseReads(t *testing.T) {
 	for refuses, want := range map[bool]checker.Verdict{true: checker.Illegal, false: checker.OK} {
 		got := runUntimedTest(t, func(test *untimedTest) {

@@ -181,6 +181,13 @@ func (d *leaderDiscovery) candidates(shard int) (addrs []string) {
 	return addrs
 }
 
+// hasRival reports whether another node than the one at addr claims to lead a shard.
+func (d *leaderDiscovery) hasRival(shard int, addr string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.ContainsFunc(d.nodes, func(v nodeStatus) bool { return v.Addr != addr && v.claimsLead(shard) })
+}
+
 // stillLeads reports whether a suspect leader has claimed to lead the shard since it became suspect. It waits only
 // briefly for the node's reply to a leader query.
 func (d *leaderDiscovery) stillLeads(ctx context.Context, shard int, failed suspectLeader) bool {

@@ -103,6 +103,10 @@ func (c *Client) updateRouting(shard int, addr string, sent time.Time, req histo
 		return
 	}
 	d := c.discovery
+	if a.Result == Refused && !errors.Is(a.Err, history.ErrAborted) && d != nil && d.hasRival(shard, addr) {
+		a.Result = NotApplied // The node may be a deposed leader that keeps its claim, so try the other one next.
+	}
+
 	switch {
 	case a.Result == Answered:
 		c.leaders[shard] = addr

@@ -496,3 +496,19 @@ func TestClientsTryEveryClaimantInTurn(t *testing.T) {
 		t.Errorf("tried %v", tried)
 	}
 }
+
+func TestClientLeavesARefusingLeaderOnlyIfAnotherNodeClaimsToLead(t *testing.T) {
+	for rival, want := range map[string]string{"": "n1", "n2": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFakeStore("n1")
+			s.partitionedLeader = rival
+			c := s.dial(t, "supervisor", "leader", 1)[0].(*Client)
+			c.leaders[0] = "n1"
+
+			c.updateRouting(0, "n1", time.Now(), history.Request{}, Attempt{Result: Refused, Err: errors.New("HTTP 503")})
+			if c.leaders[0] != want {
+				t.Errorf("rival %q: the client keeps %q, want %q", rival, c.leaders[0], want)
+			}
+		})
+	}
+}
