@@ -93,20 +93,28 @@ func (l Log) ExitReason(started Position, exitedWithError bool) string {
 		return raceHeader
 	}
 
-	var recent []logLine
+	// The last error comes first, since a node may have survived the earlier ones.
+	var recent, indented []logLine
 	for _, name := range logFileNames {
-		fileLines := slices.DeleteFunc(slices.Clone(lines),
-			func(l logLine) bool { return l.file != name || isStackFrame(l.text) })
-		recent = append(recent, fileLines[max(len(fileLines)-maxRecentLines, 0):]...)
+		ofFile := slices.DeleteFunc(slices.Clone(lines), func(l logLine) bool { return l.file != name })
+		slices.Reverse(ofFile)
+		if len(ofFile) > 0 && isStackFrame(ofFile[0].text) {
+			indented = append(indented, logLine{file: name, text: strings.TrimSpace(ofFile[0].text)})
+		}
+
+		ofFile = slices.DeleteFunc(ofFile, func(l logLine) bool { return isStackFrame(l.text) })
+		recent = append(recent, ofFile[:min(len(ofFile), maxRecentLines)]...)
 	}
-	if found := findMostSevere(recent, rankFatal); found.rank > rankHarmless && found.rank != rankPlainWarning {
-		return found.displayText()
+	for _, candidates := range [][]logLine{recent, indented} {
+		if found := findMostSevere(candidates, rankFatal); found.rank > rankHarmless && found.rank != rankPlainWarning {
+			return found.displayText()
+		}
 	}
-	stderr := slices.DeleteFunc(recent, func(l logLine) bool { return l.file != logFileNames[0] })
-	if len(stderr) == 0 || len(lines) > maxRecentLines {
+
+	if len(recent) == 0 || recent[0].file != logFileNames[0] || len(lines) > maxRecentLines {
 		return ""
 	}
-	return stderr[len(stderr)-1].displayText()
+	return recent[0].displayText()
 }
 
 // ShowsGoCrash reports whether Go's runtime has logged a panic, a fatal error or a signal since a position.
@@ -169,8 +177,8 @@ func (l Log) readLines(from, to Position) (out []logLine) {
 			if text == "" {
 				continue
 			}
-			if head >= 0 && exceptionPattern().MatchString(text) {
-				out[head].exception = text
+			if head >= 0 && exceptionPattern().MatchString(strings.TrimSpace(text)) {
+				out[head].exception = strings.TrimSpace(text)
 			}
 			if !isStackFrame(text) {
 				head = len(out)

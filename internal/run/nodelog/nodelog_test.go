@@ -52,6 +52,10 @@ func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 			"ERROR Unable to load: java.io.IOException: No snapshot",
 		},
 		{"colors", "\x1b[1;31mERROR\x1b[0m no key\x1b[m\nstopping\n", "", true, "ERROR no key"},
+		{"the last of equal errors", "ERROR no peer list\nserved\nERROR no key\n", "", true, "ERROR no key"},
+		{"indented", "expecting 1 server\n", "    [ERROR] no key\n    [INFO] exit\n", true, "[ERROR] no key"},
+		{"indented, without a level", "expecting 1 server\n", "    cannot read key\n", true, "cannot read key"},
+		{"an indented panic", "", "  panic: no log\n  goroutine 1\n", false, "panic: no log"},
 		{"empty log", "", "", true, ""},
 	} {
 		if got := newTestLog(tt.stderr, tt.stdout).ExitReason(Position{}, tt.exitedWithError); got != tt.want {

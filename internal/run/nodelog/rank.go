@@ -82,7 +82,9 @@ var (
 
 // rankLine ranks a line by its log level and its wording.
 func rankLine(text string) rank {
-	text = text[:min(len(text), maxRankedBytes)]
+	isFrame := isStackFrame(text)
+	text = strings.TrimSpace(text[:min(len(text), maxRankedBytes)])
+
 	var level string
 	if m := levelPattern().FindStringSubmatch(text); m != nil {
 		level = strings.ToLower(cmp.Or(m[1:]...))
@@ -99,7 +101,7 @@ func rankLine(text string) rank {
 	case "error", "err", "e", "crit", "critical", "alert", "severe":
 		r = rankError
 	case "":
-		if !isStackFrame(text) && errorWordPattern().MatchString(text) {
+		if !isFrame && errorWordPattern().MatchString(text) {
 			r = rankWarning
 		}
 	default: // a warning level; Redis has no level above warning
@@ -122,10 +124,15 @@ func rankLine(text string) rank {
 	return r
 }
 
-// isStackFrame reports whether a line is indented. Such a line continues the previous line, as the frames of a stack
-// trace do.
+// isStackFrame reports whether a line continues the previous one, as the frames of a stack trace do. It is indented,
+// and has neither a log level nor the start of a crash.
 func isStackFrame(text string) bool {
-	return strings.HasPrefix(text, "\t") || strings.HasPrefix(text, "  ")
+	if !strings.HasPrefix(text, "\t") && !strings.HasPrefix(text, "  ") {
+		return false
+	}
+
+	text = strings.TrimSpace(text[:min(len(text), maxRankedBytes)])
+	return !levelPattern().MatchString(text) && !crashPattern().MatchString(text)
 }
 
 // textWithException returns the text of the line, followed by its exception if it has one.
