@@ -3,11 +3,14 @@ package livecluster
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"brownout/cluster"
 	"brownout/internal/analysis/traffic"
@@ -98,7 +101,7 @@ func suggestRemedy(err error, steps []Step) string {
 			"; for a store without one, remove leader"
 	case notReady && failed(StepNode, node.Node):
 		return "correct the node's command as its log suggests. The program has to stay in the foreground, " +
-			"runs as an unprivileged user, and can write to {data} and /tmp"
+			"runs as an unprivileged user, and can write to {data} and /tmp. target.show lets it see further files"
 	case notReady && failed(StepLeader, node.Node) && !failed(StepReady, node.Node):
 		return "correct target.leader: its probe has to succeed on every node, followers included"
 	case notReady:
@@ -116,6 +119,28 @@ func suggestRemedy(err error, steps []Step) string {
 	case failed(StepClient, ""), failed(StepWrite, ""), failed(StepRead, ""):
 		return "target.client has to speak the protocol of target.port, and a read has to return the value of the " +
 			"last write. If the store needs a table, a stream or a user first, add a step to target.setup"
+	}
+	return ""
+}
+
+// missingFilePattern matches the lines in which programs report a file or a module that they cannot find.
+var missingFilePattern = regexp.MustCompile(
+	`(?im)^.*(no such file|no module named|not found|(cannot|can't|could not|unable to) (find|open|load|locate|read)).*$`)
+
+// suggestShow returns the remedy for a node whose log misses an entry of the scenario's directory, or else "". A
+// module's name lacks the extension of its file. shown has the paths that the node sees already.
+func suggestShow(log string, scenarioDir fs.FS, shown []string) string {
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' && r != '-' }
+	words := strings.FieldsFunc(strings.Join(missingFilePattern.FindAllString(log, -1), " "), isSeparator)
+
+	entries, _ := fs.ReadDir(scenarioDir, ".") // Without them, the general remedy remains.
+	for _, entry := range entries {
+		stem, _, _ := strings.Cut(entry.Name(), ".")
+		isEntry := func(arg string) bool { return path.Base(arg) == entry.Name() }
+		if slices.Contains(words, stem) && !slices.ContainsFunc(shown, isEntry) {
+			return fmt.Sprintf("a node sees only the files that its scenario names. If it needs %s, "+
+				"add to target: show: [./%[1]s]", entry.Name())
+		}
 	}
 	return ""
 }

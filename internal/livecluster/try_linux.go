@@ -130,6 +130,11 @@ func TryScenario(ctx context.Context, o StartOptions, rehearsal Rehearsal, show 
 			tried.Logs[n.Name()] = tail
 		}
 	}
+	if failed, isNotReady := errors.AsType[*cluster.NotReadyError](err); isNotReady && o.Plan.Target.Program != nil {
+		program := o.Plan.Target.Program
+		shown := slices.Concat(program.Command, program.Show)
+		tried.Remedy = cmp.Or(suggestShow(tried.Logs[failed.Node], os.DirFS(filepath.Dir(o.Plan.File)), shown), tried.Remedy)
+	}
 	return tried, err
 }
 

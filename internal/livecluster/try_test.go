@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"brownout/cluster"
 )
@@ -27,6 +28,20 @@ func TestSuggestedRemedyNamesTheScenarioFieldThatFailed(t *testing.T) {
 	} {
 		if got := suggestRemedy(tt.err, tt.steps); !strings.Contains(got, tt.want) {
 			t.Errorf("%v after %v: %q, want %q", tt.err, tt.steps, got, tt.want)
+		}
+	}
+}
+
+func TestRemedyNamesAMissingFileOfTheScenario(t *testing.T) {
+	dir := fstest.MapFS{"main.py": {}, "store/__init__.py": {}, "util.js": {}}
+	for log, want := range map[string]string{
+		"ModuleNotFoundError: No module named 'store'": "./store]",
+		"Error: Cannot find module './util'":           "./util.js]",
+		"main.py: No module named 'yaml'":              "",
+		"the store is read-only":                       "",
+	} {
+		if _, got, _ := strings.Cut(suggestShow(log, dir, []string{"python3", "./main.py"}), "show: ["); got != want {
+			t.Errorf("%s: %q, want %q", log, got, want)
 		}
 	}
 }
