@@ -78,7 +78,7 @@ func (g *generatedLoad) readBackAllKeys(
 	wait := cluster.StartWait(s.events.Emit, "the final reads")
 	back, err := g.ReadBack(ctx, s.loadSpec(), nil, timeout)
 	wait.End()
-	if err == nil && len(back.Missing) == 0 {
+	if willReadAgain := settled && len(back.Missing) > 0; err == nil && !willReadAgain {
 		err = g.compareReplicas(ctx, settled)
 	}
 	if err == nil {

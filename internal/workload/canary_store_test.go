@@ -182,7 +182,7 @@ func (test *singleStoreTest) run(t *testing.T) (result singleStoreResult) {
 	if report.Extra != nil {
 		result.extra = *report.Extra
 	}
-	result.wasStopped = p.watcher.hasReported()
+	result.wasStopped = p.watcher.reportedOp() != nil
 
 	_, err = p.finalReads(ctx, &test.store, append(p.writtenKeys(), p.canaries.keys()...), time.Second, nil)
 	must(err)

@@ -468,7 +468,7 @@ func (g *Generator) OpenReplicaReaders(ctx context.Context, s Spec) ([]string, e
 func (g *Generator) CompareReplicas(ctx context.Context, s Spec, want ReplicaComparison) (run.ReplicaReadsData, error) {
 	lastRound := dialTimeout + minKeysPerReplica*max(s.Load.Timeout, minFinalTimeout)
 	call := controlCall{Verb: "compare_replicas", Spec: &s, Comparison: want}
-	a, err := g.callWithTimeout(ctx, (1+maxPatienceFactor)*want.Patience+lastRound, call)
+	a, err := g.callWithTimeout(ctx, (1+maxPatienceFactor)*want.Patience+oldValueTimeout+lastRound, call)
 	return a.ReplicaReads, err
 }
 

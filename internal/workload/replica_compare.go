@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 
 // Limits of the reads that go to each replica after the load.
 const (
-	// A round reads at least minKeysPerReplica keys. It reads more only to compare them, for up to replicaRoundTime.
+	// A round reads at least minKeysPerReplica keys. From a replica that answers, it reads more for up to
+	// replicaRoundTime.
 	minKeysPerReplica = 20
 	maxKeysPerReplica = 2000
 	replicaRoundTime  = 3 * time.Second
@@ -44,6 +46,8 @@ type ReplicaComparison struct {
 // it, or one of them fails although it must serve.
 func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run.ReplicaReadsData, error) {
 	defer p.replicas.close()
+	p.awaitEndOfContradiction(ctx)
+
 	var lagging []string
 	if want.WithoutPosition != nil {
 		want.Logs, lagging = p.awaitLastCanary(ctx, want)
@@ -58,6 +62,7 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 	canaries := p.canaries.keys()
 	keys := sampleEvenly(p.writtenKeys(), maxKeysPerReplica)
 	keys = slices.Insert(keys, min(len(keys), minKeysPerReplica), sampleEvenly(canaries, maxCanaries)...)
+	keys = moveToFront(keys, p.contradictedKeys())
 
 	began := time.Now()
 	progressAt, hasStalled := began, false
@@ -182,22 +187,24 @@ func (p *pool) readRound(ctx context.Context, answers *replicaAnswers, keys []st
 }
 
 // readFromReplica stores one replica's answers in reads. It reads the first keys and the canaries, which follow them,
-// and further keys only to compare them.
+// and further keys if the replica answers. The judge needs those to tell a lost write from a stale read.
 func (p *pool) readFromReplica(
 	ctx context.Context, replica *untimedClient, reads readsByKey, keys []string, isCompared bool,
 ) {
 	defer replica.hangUp()
 	began := time.Now()
 	wantsCanaries := isCompared || p.claimsFollowerReads()
+	wantsAll := isCompared
 
 	for i, key := range keys {
 		isWantedCanary := wantsCanaries && history.IsCanaryKey(key) && time.Since(began) < canaryRoundTime
 		isRequired := i < minKeysPerReplica || isWantedCanary
-		if !isRequired && (!isCompared || time.Since(began) > replicaRoundTime) {
+		if !isRequired && (!wantsAll || time.Since(began) > replicaRoundTime) {
 			return
 		}
 
 		reads[key] = p.readReplica(ctx, replica, key)
+		wantsAll = wantsAll || isAnswer(reads[key])
 		if !isAnswer(reads[key]) && time.Since(began) > replicaRoundTime {
 			return
 		}
@@ -256,18 +263,29 @@ func (a *replicaAnswers) comparablePeers(node, key string) (peers []string) {
 	return peers
 }
 
-// describeDifference names two replicas that disagree on a key, or returns "".
-func (a *replicaAnswers) describeDifference(key string) string {
+// describeDifference names two replicas that disagree on a key, or returns "". The one that fewer replicas agree with
+// comes first.
+func (a *replicaAnswers) describeDifference(key string) (difference string) {
 	valueOn := func(node string) string { return describeResult(a.byNode[node][key]) }
 
+	mostOthers := 0
 	for _, node := range slices.Sorted(maps.Keys(a.Logs)) {
-		for _, peer := range a.comparablePeers(node, key) {
-			if valueOn(node) != valueOn(peer) {
-				return fmt.Sprintf("%s is %.60s on %s and %.60s on %s", key, valueOn(node), node, valueOn(peer), peer)
-			}
+		agrees := func(peer string) bool { return valueOn(peer) == valueOn(node) }
+		others := slices.DeleteFunc(a.comparablePeers(node, key), agrees)
+		if len(others) <= mostOthers {
+			continue
+		}
+
+		mostOthers = len(others)
+		theirs := valueOn(others[0])
+		others = slices.DeleteFunc(others, func(peer string) bool { return valueOn(peer) != theirs })
+		difference = fmt.Sprintf("%s is %.60s on %s and %.60s on %s", key, valueOn(node), node, theirs,
+			strings.Join(others, ", "))
+		if len(others) > 1 {
+			difference += "; the odd node is " + node
 		}
 	}
-	return ""
+	return difference
 }
 
 func describeResult(read *history.Op) string {

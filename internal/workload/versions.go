@@ -175,6 +175,23 @@ func (v *versionTracker) isStale(key string) bool {
 	return v.versionsOf(key).stale
 }
 
+// staleKeys returns the keys whose latest read returned an outdated value, in order.
+func (v *versionTracker) staleKeys() (keys []string) {
+	if v == nil {
+		return nil
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+
+	for name, k := range v.keys {
+		if k.stale {
+			keys = append(keys, name)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
 // rereadDue reports whether an audit read of the key may be sent now. It returns false for a stale key that was read
 // within rereadInterval.
 func (v *versionTracker) rereadDue(key string, now time.Duration) bool {

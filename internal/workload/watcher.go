@@ -23,8 +23,8 @@ type violationWatcher struct {
 	mu          sync.Mutex
 	online      catalog.OnlineChecker
 	onViolation func(Violation) // nil until the load starts
-	reported    bool
-	checkedOps  atomic.Int64 // number of operations checked
+	reported    *history.Op     // the operation that revealed the violation; nil until then
+	checkedOps  atomic.Int64    // number of operations checked
 }
 
 // newViolationWatcher returns nil if the load is not checked while it runs.
@@ -40,7 +40,7 @@ func (p *pool) newViolationWatcher() *violationWatcher {
 func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.reported || !op.Kind.KeyValue() || op.Phase == history.Unchecked {
+	if w.reported != nil || !op.Kind.KeyValue() || op.Phase == history.Unchecked {
 		return
 	}
 
@@ -49,15 +49,15 @@ func (w *violationWatcher) check(op *history.Op, now func() time.Duration) {
 		return
 	}
 	if text, bad := w.online.Add(op); bad && w.onViolation != nil {
-		w.reported = true
+		w.reported = new(op.Clone())
 		w.onViolation(Violation{Text: text, Op: op.ID, ReturnedAt: time.Duration(op.Return), FoundAt: now()})
 	}
 }
 
-// hasReported reports whether the online checker has found a violation. w may be nil.
-func (w *violationWatcher) hasReported() bool {
+// reportedOp returns the operation that revealed a violation, or nil. w may be nil.
+func (w *violationWatcher) reportedOp() *history.Op {
 	if w == nil {
-		return false
+		return nil
 	}
 
 	w.mu.Lock()
