@@ -68,6 +68,8 @@ type Options struct {
 	Lock    bool          // set if each key is a lock, initially free, that cas operations acquire and release
 	Explain time.Duration // the wall time limit for explaining conflicts and shrinking them; default 5 s
 	Engine  Engine        // default [BothEngines]
+
+	stop stopPoint
 }
 
 // Names returns an operation's name in the terms of the tool that recorded it.
@@ -142,6 +144,9 @@ type Conflict struct {
 	Overtaken *Overtaken // set if an operation missed an acknowledged write
 	// MayBeStale is set if Label names a lost write, but stale reads can explain all losses of the history.
 	MayBeStale bool
+	// Holders says what the replicas returned after a read had missed a write, and Node is the replica that this shows
+	// to be wrong. Only a [Survey] sets them, and only if the later reads show something.
+	Holders, Node string
 
 	Arrows []string     // one sentence for each ordering constraint; together the constraints form a cycle
 	Core   []history.Op // the counterexample: the operations in Ops and the writes that they read, in call order
@@ -477,6 +482,7 @@ func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 // A resultBuilder combines the results of single keys, which can be added in any order.
 type resultBuilder struct {
 	res                           Result
+	stop                          stopPoint
 	maxConflicts                  int // the maximum number of conflicts to keep
 	numUndecided                  int
 	undecidedKey, undecidedReason string // the undecided key that sorts first, and the reason why it is undecided
@@ -487,7 +493,7 @@ func newResultBuilder(counted Result, opt Options) resultBuilder {
 	if opt.Engine == Porcupine {
 		counted.Engine = string(Porcupine)
 	}
-	return resultBuilder{res: counted, maxConflicts: opt.Keys}
+	return resultBuilder{res: counted, stop: opt.stop, maxConflicts: opt.Keys}
 }
 
 func (r *resultBuilder) add(key string, a *keyResult) {
@@ -517,10 +523,7 @@ func (r *resultBuilder) add(key string, a *keyResult) {
 		r.bothFoundViolation = r.bothFoundViolation || (a.byPorcupine && a.byBlocks)
 		res.Illegal++
 		res.Found += 1 + a.conflict.More
-		i, _ := slices.BinarySearchFunc(res.Conflicts, a.conflict, func(a, b Conflict) int {
-			return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At),
-				cmp.Compare(a.Key, b.Key))
-		})
+		i, _ := slices.BinarySearchFunc(res.Conflicts, a.conflict, r.stop.compare)
 		res.Conflicts = slices.Insert(res.Conflicts, i, a.conflict)
 		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), r.maxConflicts)]
 	case Unknown:

@@ -37,9 +37,14 @@ type DurabilityResult struct {
 	Unlisted     int    // the number of lost writes beyond the 50 000 that Lost lists
 	Why          string // the reason for an Unknown verdict
 
-	// MayBeStale counts the lost writes that only an audit read missed. No final read confirms their loss, usually
-	// because the key was overwritten, so the audit read may have been stale instead.
+	// MayBeStale counts the lost writes that a stale read can explain as well. Either only an audit read missed them,
+	// usually because the key was then overwritten, or the store has answered other final reads from a stale copy.
 	MayBeStale int
+
+	// Held counts the acknowledged writes that a final read missed, but that a replica returned afterwards. They are
+	// not among Lost. Without a loss, they make the verdict Unknown.
+	Held        int
+	HeldExample HeldWrite
 
 	// Kept counts the acknowledged writes that were read back after a crash or a failover (by an audit read) or at the
 	// end of the run (by a final read). No read could have shown the loss of the other writes.
@@ -95,6 +100,11 @@ type durabilityCheck struct {
 	hasDurabilityReads bool            // set if the history has final reads, or reads of the phase "audit"
 	lostKeys           map[string]bool // the keys with a lost write
 	longestWait        time.Duration   // of the final reads that prove a loss
+
+	replicas     *Replicas       // nil if only the history is known
+	extraReads   map[string][]op // [Replicas.Reads] by key
+	heldWrites   map[int64]bool  // the IDs of the writes in [DurabilityResult.Held]
+	hasTwoCopies bool            // see [durabilityCheck.showsTwoCopies]
 }
 
 // addCounts adds one key's write counts to the result. It reports whether the key has reads that can prove a loss,
@@ -124,6 +134,7 @@ func (d *durabilityCheck) addAll(ctx context.Context, ops []history.Op) {
 		}
 		kept, w, _, _ := pruneUnknownWrites(k.ops)
 		reported := map[int64]bool{}
+		answers := d.answersAtEnd(k.key, kept)
 		audits := 0
 		for i := range kept {
 			r := &kept[i]
@@ -140,7 +151,12 @@ func (d *durabilityCheck) addAll(ctx context.Context, ops []history.Op) {
 			if !traceable && r.Phase == finalPhase && count.numAcked > 0 {
 				d.untraceableKeys.add(k.key)
 			}
-			d.recordLosses(dropWritesReadLater(r, lost, kept, w), r, p, reported)
+
+			lost = d.dropHeldWrites(r, dropWritesReadLater(r, lost, kept, w), answers, kept, w)
+			if r.Phase == finalPhase && len(lost) > 0 {
+				d.hasTwoCopies = d.hasTwoCopies || d.showsTwoCopies(r, lost[len(lost)-1], kept)
+			}
+			d.recordLosses(lost, r, p, reported)
 		}
 	}
 }
@@ -174,10 +190,13 @@ func dropWritesReadLater(r *op, lost []*op, ops []op, w *valueIndex) []*op {
 // phases "audit" and "final" returned, and compares the other writes with them in chunks of n operations.
 func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n int) {
 	count := writeCounter{crashes: d.crashes}
-	var finals, sources keyHistory
+	var finals, sources, atEnd keyHistory
 	for o := range key.Ops() {
 		x := op{Op: o}
 		count.add(&x)
+		if x.observesState() && (o.Phase == finalPhase || len(atEnd.ops) > 0) {
+			atEnd.add(new(*o))
+		}
 		if x.isDurabilityRead() {
 			finals.add(new(*o))
 			if len(finals.ops) > maxAuditReads && finals.ops[0].Phase != finalPhase {
@@ -188,10 +207,12 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 	if !d.addCounts(count) {
 		return
 	}
+	answers := d.answersAtEnd(key.Key(), atEnd.ops)
+	reads := slices.Concat(finals.ops, atEnd.ops, d.extraReads[key.Key()])
 	for o := range key.Ops() {
 		x := op{Op: o}
 		contributesTo := func(r op) bool { return x.isDeleteToAbsent() || (r.Result != nil && mayBePartOf(o, *r.Result)) }
-		if o.Outcome != history.Fail && x.mayWrite() && slices.ContainsFunc(finals.ops, contributesTo) {
+		if o.Outcome != history.Fail && x.mayWrite() && slices.ContainsFunc(reads, contributesTo) {
 			sources.add(new(*o))
 		}
 	}
@@ -222,8 +243,9 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 		reported := map[int64]bool{}
 		for i := range finals.ops {
 			lost, p, _ := findLostWrites(&finals.ops[i], all, w)
-			lost = slices.DeleteFunc(dropWritesReadLater(&finals.ops[i], lost, finals.ops, w), isSource)
-			d.recordLosses(lost, &finals.ops[i], p, reported)
+			lost = dropWritesReadLater(&finals.ops[i], lost, finals.ops, w)
+			lost = d.dropHeldWrites(&finals.ops[i], lost, answers, all, w)
+			d.recordLosses(slices.DeleteFunc(lost, isSource), &finals.ops[i], p, reported)
 		}
 	}
 }
@@ -281,13 +303,26 @@ func (d *durabilityCheck) trimLostWrites() {
 	}
 }
 
+// isAnyLossConfirmed reports whether a final read has missed a write, and no sign shows that such reads were stale.
+func (d *durabilityCheck) isAnyLossConfirmed() bool {
+	return d.res.MayBeStale < len(d.res.Lost)+d.res.Unlisted && d.res.Held == 0 && !d.hasTwoCopies
+}
+
 func (d *durabilityCheck) result() DurabilityResult {
 	d.trimLostWrites()
 	res := d.res
+	if !d.isAnyLossConfirmed() {
+		res.MayBeStale = len(res.Lost) + res.Unlisted
+	}
+
 	res.Verdict = OK
 	switch {
 	case len(res.Lost) > 0:
 		res.Verdict = Lost
+	case res.Held > 0:
+		res.Verdict = Unknown
+		res.Why = fmt.Sprintf("the final reads missed %d acknowledged writes that are not lost; on %s, %s", res.Held,
+			res.HeldExample.Key, res.HeldExample)
 	case d.unreadKeys.count > 0:
 		res.Verdict = Unknown
 		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", d.unreadKeys.count, d.unreadKeys)

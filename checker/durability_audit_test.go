@@ -41,7 +41,7 @@ func TestLostWriteIsFoundInShortAndLongHistories(t *testing.T) {
 	}{
 		{"kept", final(two(), "b"), "ok []"},
 		{"missed by two final reads", final(final(two(), "a"), "a"), "lost [2]"},
-		{"missed by one final read", final(two(), "a").get("b", 92, 93).inFinalPhase(), "lost [2]"},
+		{"returned after a final read", final(two(), "a").get("b", 92, 93).inFinalPhase(), "unknown []"},
 		{"called as the final value's write returned", final(h().put("a", 0, 2).put("b", 2, 3), "a"), "ok []"},
 		{"final value was written again", final(two().put("a", 4, 5), "a"), "ok []"},
 		{"second write of the final value failed", final(two().put("a", 4, 5).asFailed(), "a"), "lost [2]"},
@@ -155,7 +155,7 @@ func TestLossStaysConfirmedWhicheverReadsMissTheWriteLater(t *testing.T) {
 
 func TestConflictKeepsItsLabelWithoutAuditOrFinalReads(t *testing.T) {
 	conflicts := []Conflict{{Label: labelLostWrite}}
-	new(durabilityCheck).relabelConflicts(conflicts)
+	new(durabilityCheck).nameConflict(&conflicts[0], nil)
 	if got := conflicts[0].title(); got != labelLostWrite {
 		t.Errorf("the title is %q", got)
 	}
@@ -200,8 +200,8 @@ func TestDurabilityCheckOfALongHistoryExaminesTheLatestReads(t *testing.T) {
 	for range maxAuditReads {
 		h.get("a", 4, 5).inFinalPhase()
 	}
-	if got := longKeyDurability(t, h).Verdict; got != Lost {
-		t.Errorf("loss in the first of many final reads: %s, want lost", got)
+	if got := longKeyDurability(t, h).Held; got != 1 {
+		t.Errorf("the first of many final reads missed %d writes, want 1", got)
 	}
 }
 
@@ -224,7 +224,7 @@ func TestLostWriteHasALongAndAShortDescription(t *testing.T) {
 		Read: 5, Op: 2, Key: "k7",
 		Text: `k7: "a" of client 2's append (op 2, n2, 0.003000 to unknown) was returned by a read, ` +
 			"but client 5's get (op 5, n5, 0.009000 to 0.010000 s)" + found,
-		Brief: `k7: "a" of append 2 (n2, 0.003000s) was returned by a read, but get 5 (n5, 0.009000s)` + found,
+		Brief: `k7: "a" of append 2 (n2, 0.003000s) was returned by a read, but get 5 (n5, 0.010000s)` + found,
 	}}
 	if diff := cmp.Diff(want, Durability(h.ops).Lost); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -15,6 +15,7 @@ import (
 type conflictFinder struct {
 	messageFormatter
 	keyHist         *keyHistory
+	first           stopPoint
 	ops             []op
 	values          *valueIndex
 	versionByWriter map[*op]*keyVersion // the versions by their write; the nil key is the initial version
@@ -48,10 +49,13 @@ const maxDescribedConflicts = 200
 
 // findBestConflict runs all rules of a [conflictFinder] on a key. It returns the most severe conflict, and the earliest
 // if several are equally severe. If stop returns true, it chooses among the conflicts found so far.
-func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t messageFormatter, stop func() bool) (Conflict, bool) {
+func findBestConflict(
+	k *keyHistory, ops []op, w *valueIndex, t messageFormatter, first stopPoint, stop func() bool,
+) (Conflict, bool) {
 	w = w.allowingEmptyValue()
 	f := &conflictFinder{
 		messageFormatter: t, shouldStop: stop, keyHist: k, ops: ops, values: w, versionByWriter: map[*op]*keyVersion{},
+		first:         first,
 		conflictIndex: map[*op]int{},
 		lostWrites:    map[int64]bool{},
 	}
@@ -76,10 +80,7 @@ func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t messageFormatter
 	if len(f.conflicts) == 0 {
 		return Conflict{}, false
 	}
-	best := slices.MinFunc(f.conflicts, func(a, b Conflict) int {
-		return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At),
-			cmp.Compare(len(a.Ops), len(b.Ops)))
-	})
+	best := slices.MinFunc(f.conflicts, first.compare)
 	if f.keyHist.key != "" {
 		best.Text = f.keyHist.key + ": " + best.Text
 	}
@@ -447,6 +448,14 @@ func (f *conflictFinder) reportConflictingPair(a, b *keyVersion) {
 	if a.writer != nil && x.Call > z.Call {
 		a, b, x, z = b, a, z, x
 	}
+	if a.writer == nil { // The read missed all writes, but only the last one should still have existed.
+		for _, later := range f.versions {
+			if w := later.writer; w != nil && w.completed() && w.Kind != history.Append && b.minReturn < w.Call &&
+				w.ret < z.Call {
+				b = later
+			}
+		}
+	}
 	if b.writer.Call > a.minReturn {
 		x = b.writer // prefer the writer, which the conflict names anyway
 	}
@@ -536,6 +545,10 @@ func (f *conflictFinder) describeVisibility(a *keyVersion, since *op) string {
 // reportLateObservation reports that operation reader observed version a after version b had replaced it. If the same
 // operation is reported more than once, the explanation with the fewest operations is kept.
 func (f *conflictFinder) reportLateObservation(a, b *keyVersion, reader *op, because string, more ...*op) {
+	stoppedRun := func(o *op) bool { return o.ID == f.first.op && o.observesState() && o.Call > b.minReturn }
+	if i := slices.IndexFunc(a.ops, stoppedRun); f.first.key != "" && i >= 0 && a.ops[i] != b.writer {
+		reader = a.ops[i] // It proves the same, at the moment that the run's events name.
+	}
 	if b.writer.Value != nil && reader.observesState() &&
 		slices.Contains(f.values.parse(reader.Result).parts, *b.writer.Value) {
 		return // the read's value includes the write that created b, so the read did not miss that write

@@ -140,28 +140,3 @@ func (d *durabilityCheck) countWrites(ops []op) writeCounter {
 	}
 	return c
 }
-
-// relabelConflicts makes the labels of conflicts agree with the durability check, if the history has reads for that
-// check. Seen in isolation, a read after a crash that proves a loss looks merely stale, and a stale final read can look
-// like a loss.
-func (d *durabilityCheck) relabelConflicts(conflicts []Conflict) {
-	for i := range conflicts {
-		c := &conflicts[i]
-		switch {
-		case labelRank(c.Label) > 0:
-			for j := range c.Core {
-				if o := (op{Op: &c.Core[j]}); o.completed() && d.lostAfterCrash[o.ID] {
-					c.Label = labelForLostWrite(&o)
-				}
-			}
-		case !d.hasDurabilityReads || d.lostKeys[c.Key]:
-		case c.Label == labelLostWrite:
-			c.Label = labelStale
-		case c.Label == labelLostAppend:
-			c.Label = labelMissingAppend
-		}
-
-		namesLoss := c.Label == labelLostWrite || c.Label == labelLostAppend
-		c.MayBeStale = namesLoss && d.hasDurabilityReads && d.res.MayBeStale == len(d.res.Lost)+d.res.Unlisted
-	}
-}

@@ -176,7 +176,7 @@ func TestViolationIsCalledALostWriteOnlyIfTheDurabilityCheckConfirmsIt(t *testin
 		var d durabilityCheck
 		d.addAll(t.Context(), tt.hist.ops)
 		conflicts := []Conflict{{Key: "k7", Label: tt.label, Core: tt.hist.ops}}
-		d.relabelConflicts(conflicts)
+		d.nameConflict(&conflicts[0], nil)
 		if got := conflicts[0].Label; got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}

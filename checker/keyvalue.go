@@ -3,6 +3,7 @@ package checker
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"brownout/internal/history"
 )
@@ -50,12 +51,30 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 		}
 	}
 
+	if replicas := k.durability.replicas; replicas != nil {
+		for i := range k.result.Conflicts {
+			replicas.nameSplitBrain(&k.result.Conflicts[i])
+		}
+	}
+
 	linearizable := k.evidence.linearizableFinding(k.result, d)
-	if waited := k.durability.longestWait; waited > 0 && linearizable.Verdict == Illegal {
-		linearizable.Hint = describeWait(waited)
-		linearizable.Why += "; " + linearizable.Hint
+	if linearizable.Verdict == Illegal {
+		linearizable.Hint = k.describeReplicas()
+		linearizable.Why = strings.TrimSuffix(linearizable.Why+"; "+linearizable.Hint, "; ")
 	}
 	return []Finding{linearizable, k.durabilityFinding(d)}, nil
+}
+
+// describeReplicas returns the evidence for the name of the first conflict, or "".
+func (k *KeyValue) describeReplicas() string {
+	var parts []string
+	if conflicts := k.result.Conflicts; len(conflicts) > 0 && conflicts[0].Holders != "" {
+		parts = append(parts, conflicts[0].Holders)
+	}
+	if waited := k.durability.longestWait; waited > 0 {
+		parts = append(parts, describeWait(waited))
+	}
+	return strings.Join(parts, "; ")
 }
 
 // isExplainedByStaleRead reports whether a stale read can cause conflict c. That includes conflicts that are labeled as
@@ -63,7 +82,7 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 func isExplainedByStaleRead(c Conflict) bool {
 	switch c.Label {
 	case labelStale, labelNonMonotonic, "cas refused a match", "not linearizable", labelLostWrite, labelLostAppend,
-		labelMissingAppend, "resurrected value":
+		labelMissingAppend, LabelDiverged, "resurrected value":
 		return true
 	}
 	return false

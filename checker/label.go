@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"slices"
 
 	"brownout/internal/history"
@@ -19,6 +20,9 @@ const (
 	labelMissingAppend = "missing append" // a read lacks an append, but the durability check finds no loss
 )
 
+// LabelDiverged is for a read that missed a write, on a replica that still differs from the others at the end.
+const LabelDiverged = "diverged replica"
+
 // labelRank returns the sort key of a conflict's label: 0 if data is lost or wrong, and 1 if a read may only have been
 // stale.
 func labelRank(label string) int {
@@ -26,6 +30,44 @@ func labelRank(label string) int {
 		return 1
 	}
 	return 0
+}
+
+// A stopPoint is the operation at which an [Online] checker stopped the run. Its key is "" if there is none.
+type stopPoint struct {
+	op  int64
+	key string
+}
+
+// StopAt makes the conflict of the given operation the first one, so that the result is about the violation that
+// stopped the run. Call it before the first Add.
+func (s *Survey) StopAt(op int64) { s.stop.op = op }
+
+// compare orders conflicts by their importance, and equally important ones by time.
+func (p stopPoint) compare(a, b Conflict) int {
+	rank := func(c Conflict) int {
+		switch {
+		case p.key == "" || c.Key != p.key:
+			return labelRank(c.Label)
+		case slices.Contains(c.Ops, p.op):
+			return -2
+		}
+		return -1
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.At, b.At), cmp.Compare(a.Key, b.Key),
+		cmp.Compare(len(a.Ops), len(b.Ops)))
+}
+
+func namesLoss(label string) bool { return label == labelLostWrite || label == labelLostAppend }
+
+// labelWithoutLoss returns the label that says only what contradicts.
+func labelWithoutLoss(label string) string {
+	switch label {
+	case labelLostWrite:
+		return labelStale
+	case labelLostAppend:
+		return labelMissingAppend
+	}
+	return label
 }
 
 // labelForLostWrite returns the label for the loss of acknowledged write x.
@@ -61,7 +103,8 @@ func (f *conflictFinder) lateObservationLabel(a, b *keyVersion, reader *op) stri
 	switch {
 	case reader == a.writer:
 		return "read from the future"
-	case reader.Kind == history.CAS && reader.Swapped:
+	case reader.Kind == history.CAS && reader.Swapped && a.minReturn < b.writer.Call:
+		// If only reads put b after a, one of those may be stale instead.
 		return "lost update"
 	case b.writer.Kind == history.Delete && b.maxCall < reader.Return &&
 		(f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, reader)):

@@ -49,6 +49,9 @@ func (f messageFormatter) opName(o *op) string {
 	h := restoreSwap(*o.Op)
 	if f.shortNames {
 		name := strings.TrimSpace(string(h.Kind) + " " + history.ShortID(o.ID))
+		if o.completed() { // The node may have been down at the call.
+			from = formatSeconds(ret)
+		}
 		return fmt.Sprintf("%s (%s)", name, strings.TrimPrefix(node+", "+from+"s", ", "))
 	}
 	name := fmt.Sprintf("client %d's %s", o.Client, h.Kind)
@@ -58,8 +61,8 @@ func (f messageFormatter) opName(o *op) string {
 	return fmt.Sprintf("%s (op %d%s, %s to %s)", name, o.ID, node, from, to)
 }
 
-// Brief returns Summary with short names for the operations, such as "get 23 (n2, 1.204000s)". It returns "" if the
-// text has no names to shorten, as for another tool's history.
+// Brief returns Summary with short names for the operations, such as "get 23 (n2, 1.206000s)", which has the time of
+// the reply. It returns "" if the text has no names to shorten, as for another tool's history.
 func (c Conflict) Brief() string {
 	var pairs []string
 	for i := range c.Core {

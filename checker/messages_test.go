@@ -40,8 +40,8 @@ func TestMessagesNameOperationsValuesAndTimes(t *testing.T) {
 		{"initial state", plain.opName(first(startingFrom("s"))), "the initial state"},
 		{"line numbers", lines.opName(early), "client 0's put (op 4, line 1 to 3)"},
 		{"ticks", ticks.opName(early), "client 0's put (op 4, 0.005000 to 0.007000 s)"},
-		{"short name", short.opName(first(put())), "put 1 (n1, 0.001000s)"},
-		{"short name without a node", short.opName(first(put().onNode(""))), "put 1 (0.001000s)"},
+		{"short name", short.opName(first(put())), "put 1 (n1, 0.002000s)"},
+		{"short name without a node", short.opName(first(put().onNode(""))), "put 1 (0.002000s)"},
 		{"other tool's name", lisp.opName(first(put())), ":put (op 1, n1, 0.001000 to 0.002000 s)"},
 
 		{"time", plain.formatTime(1e6), "0.001000 s"},
@@ -77,7 +77,7 @@ func TestBriefViolationMessageUsesShortOperationNames(t *testing.T) {
 		Text: "client 1's get (op 1, n1, 0.001000 to 0.002000 s) was wrong", More: 1,
 		Core: newTestHistory().get("a", 1, 2).ops,
 	}
-	if got, want := c.Brief(), "get 1 (n1, 0.001000s) was wrong (and 1 more)"; got != want {
+	if got, want := c.Brief(), "get 1 (n1, 0.002000s) was wrong (and 1 more)"; got != want {
 		t.Errorf("Brief = %q, want %q", got, want)
 	}
 	c.Text = ":get was wrong"

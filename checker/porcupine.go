@@ -19,6 +19,7 @@ type checkBudget struct {
 	messageFormatter
 	ctx             context.Context
 	engine          Engine
+	stop            stopPoint
 	deadline        time.Time
 	baseHeapBytes   uint64                 // the size of the heap objects at the start of the check, in bytes
 	memoryLimit     func() memoryAllowance // returns the memory that the searches may add to baseHeapBytes
@@ -30,7 +31,7 @@ func newCheckBudget(ctx context.Context, opt Options) *checkBudget {
 		messageFormatter: messageFormatter{
 			timesAreLineNumbers: opt.Untimed, names: opt.Names,
 			isLock: opt.Lock,
-		}, ctx: ctx, engine: opt.Engine,
+		}, ctx: ctx, engine: opt.Engine, stop: opt.stop,
 		explainTimeLeft: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), baseHeapBytes: heapBytes(),
 		memoryLimit: sync.OnceValue(opt.memoryLimit),
 	}
@@ -55,7 +56,7 @@ func (cb *checkBudget) exhausted() bool { return cb.ctx.Err() != nil || time.Now
 func (cb *checkBudget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
 	start := time.Now()
 	left := time.Duration(cb.explainTimeLeft.Load())
-	c, found := findBestConflict(k, ops, w, cb.messageFormatter,
+	c, found := findBestConflict(k, ops, w, cb.messageFormatter, cb.stop,
 		func() bool { return cb.exhausted() || time.Since(start) > left })
 	if illegal || found {
 		cb.explainTimeLeft.Add(-int64(time.Since(start)))

@@ -91,6 +91,8 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 	var puts, seen latestOps
 	// rejectedCAS maps an expected value to the last-called cas that was rejected without returning the value it found.
 	rejectedCAS := map[string]*op{}
+	isWrongRead := map[*op]bool{} // such a read says nothing about the value that the key held
+	isRepeated := func(v *string) bool { return v == nil || len(f.values.writers[*v]) > 1 }
 	for i := range f.ops {
 		reader := &f.ops[i]
 		if f.outOfTime() {
@@ -102,7 +104,7 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 				if r := rejectedCAS[*o.Expect]; r == nil || o.Call > r.Call {
 					rejectedCAS[*o.Expect] = o
 				}
-			case o.Blind:
+			case o.Blind, isWrongRead[o]:
 			default:
 				seen.add(o)
 				if o.Kind == history.Put || o.Kind == history.Delete {
@@ -118,14 +120,13 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 		if reader.Result != nil {
 			writers = writersByValue[*reader.Result]
 		}
-		// Skip a read whose value has at most one writer, because the rules for unique values cover it.
-		if writers == nil || (len(writers.writes) < 2 && reader.Result != nil) || len(writers.writes) == 0 {
+		if writers == nil || len(writers.writes) == 0 {
 			continue
 		}
 		n, _ := slices.BinarySearchFunc(writers.writes, reader.Return+1,
 			func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
 		if n == 0 && reader.Result != nil {
-			if !f.omitIfFull() {
+			if isRepeated(reader.Result) && !f.omitIfFull() {
 				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written, first by %s",
 					f.opName(reader), f.formatFound(reader.Result), f.opName(writers.writes[0])),
 					writers.writes[0].Call, reader, writers.writes[0])
@@ -140,12 +141,17 @@ func (f *conflictFinder) findRepeatedValueConflicts() {
 			intervening = append(intervening, rejectedCAS[*reader.Result])
 		}
 		for _, b := range intervening {
-			if b != nil && (lastWriter == nil || lastWriter.ret < b.Call) {
-				if !f.omitIfFull() {
-					f.reportOverwrittenValue(reader, lastWriter, b, n)
-				}
-				break
+			if b == nil || (lastWriter != nil && lastWriter.ret >= b.Call) {
+				continue
 			}
+
+			isWrongRead[reader] = !reader.mayWrite()
+			_, isReported := f.conflictIndex[reader]
+			isCoveredByVersions := !isRepeated(reader.Result) && (isReported || !isRepeated(stateAfter(b)))
+			if !isCoveredByVersions && !f.omitIfFull() {
+				f.reportOverwrittenValue(reader, lastWriter, b, n)
+			}
+			break
 		}
 	}
 }
@@ -167,7 +173,7 @@ func (f *conflictFinder) reportOverwrittenValue(reader, lastWriter, b *op, n int
 			label = labelForLostWrite(b)
 		}
 	}
-	if reader.mayWrite() {
+	if reader.mayWrite() && b.mayWrite() { // If b only read, it may be the stale one.
 		label = "lost update"
 	}
 	wrote, past := "wrote "+f.formatFound(reader.Result), "written "+f.formatFound(reader.Result)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/history"
@@ -24,6 +25,7 @@ type Survey struct {
 	batchSize      int // the number of operations that are checked at a time
 	maxWholeKeyOps int // the maximum length of a key that is loaded whole, for porcupine or to explain its conflict
 
+	stop       stopPoint
 	durability durabilityCheck
 	// distantWrites holds, for each key whose long history has a violation, the writes outside the sliding window
 	// whose values were read inside it.
@@ -45,6 +47,9 @@ func (s *Survey) Add(o *history.Op) {
 	s.mayBeInvalid = s.mayBeInvalid || !s.validator.accept(o)
 	s.res.countOp(o)
 	s.store.Add(o)
+	if s.stop.op != 0 && o.ID == s.stop.op {
+		s.stop.key = strings.Clone(o.Key)
+	}
 }
 
 // All returns the operations in the order in which they were added. It loads the whole history into memory.
@@ -58,6 +63,7 @@ func (s *Survey) Close() { s.store.Close() }
 
 // Check decides whether the history is linearizable, like the function [Check]. No operation may be added afterwards.
 func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
+	opt.stop = s.stop
 	if s.mayBeInvalid {
 		ops := s.store.All()
 		res, err := Check(ctx, ops, opt)
@@ -65,7 +71,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 			return Result{}, cmp.Or(s.store.Err(), err)
 		}
 		s.durability.addAll(ctx, ops)
-		s.durability.relabelConflicts(res.Conflicts)
+		s.nameConflicts(res.Conflicts)
 		return res, cmp.Or(s.store.Err(), ctx.Err())
 	}
 	opt = opt.withDefaults()
@@ -132,7 +138,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		return Result{}, err
 	}
 	res := all.result()
-	s.durability.relabelConflicts(res.Conflicts)
+	s.nameConflicts(res.Conflicts)
 	return res, nil
 }
 

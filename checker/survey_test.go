@@ -65,9 +65,13 @@ func TestStreamingCheckGivesTheSameResultsAsInMemoryCheck(t *testing.T) {
 		if want.CPU = 0; err != nil {
 			t.Fatal(err)
 		}
-		var whole durabilityCheck
-		whole.addAll(t.Context(), ops)
-		whole.relabelConflicts(want.Conflicts)
+		whole := NewSurvey()
+		for i := range ops {
+			whole.Add(&ops[i])
+		}
+		whole.durability.addAll(t.Context(), ops)
+		whole.nameConflicts(want.Conflicts)
+		whole.Close()
 		s, got := checkStreamed(t, ops, 60, len(ops))
 		levels, err := s.Levels(t.Context(), all)
 		if d := cmp.Diff([]any{want, Durability(ops), Levels(ops, all)}, []any{got, s.Durability(), levels}); d != "" {

@@ -174,6 +174,16 @@ func (o *Op) IsReplicaRead() bool { return o.IsUntimed() && o.ID < LeaderReadIDB
 // IsProbe reports whether the operation tested that the store serves at the end.
 func (o *Op) IsProbe() bool { return o.IsUntimed() && o.ID >= ProbeIDBase }
 
+// Returns reports whether the result of a read shows the effect of a write. The load's appends begin with "+".
+func (o *Op) Returns(write *Op) bool {
+	if o.Result == nil || write.Value == nil {
+		return o.Result == nil && write.Value == nil
+	}
+
+	found, written := *o.Result+"+", *write.Value+"+"
+	return strings.HasPrefix(found, written) || (write.Kind == Append && strings.Contains(found, written))
+}
+
 // IsUntimed reports whether the operation is a canary write, a probe or an extra read, which only the checks need.
 func (o *Op) IsUntimed() bool {
 	return (o.Phase == Background || o.Phase == Unchecked) && AuditIDBase <= o.ID && o.ID < PreloadIDBase

@@ -514,6 +514,9 @@ type Conflict struct {
 	Overtaken *Overtaken `json:"overtaken,omitempty"` // set if an operation missed an acknowledged write
 	// MayBeStale is set if Label names a lost write, but stale reads can explain all losses of the history.
 	MayBeStale bool `json:"may_be_stale,omitempty"`
+	// Holders says what the replicas returned after a read had missed a write. It is the evidence for Label.
+	Holders string `json:"holders,omitempty"`
+	Node    string `json:"node,omitempty"` // the replica that Holders shows to be stale, diverged or a second leader
 
 	At      int64 `json:"at_ns"`             // earliest time at which the conflict was detectable
 	Untimed bool  `json:"untimed,omitempty"` // the history file has no timestamps, so line numbers serve as times

@@ -24,6 +24,7 @@ func runChecks(
 	if rec.History.UnknownKindErr != nil {
 		return nil, setAside, rec.History.UnknownKindErr
 	}
+	describeReplicasTo(rec.Checker, rec)
 	findings, err := rec.Checker.Findings(ctx, opt.CheckerOptions())
 	if invalid, ok := errors.AsType[*checker.InvalidError](err); ok {
 		invalid.Index = rec.History.LineOfChecked(invalid.Index) - 1

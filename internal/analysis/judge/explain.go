@@ -3,6 +3,7 @@ package judge
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"brownout/checker"
@@ -41,15 +42,6 @@ func explainConflict(rec *record.Record, out *run.Conflict, c *checker.Conflict,
 		shard = record.ShardOf(&rec.Plan.Target, c.Core[0].Key)
 	}
 	out.Context = append(out.Context, describeLeadersIn(rec, shard, from, to)...)
-	if isSplitBrain(rec, c, shard, byID) {
-		const twoLeaders = "two leaders acknowledged writes at the same time: "
-		key := c.Key + ": "
-		out.Text = key + twoLeaders + strings.TrimPrefix(out.Text, key)
-		if out.Brief != "" {
-			out.Brief = key + twoLeaders + strings.TrimPrefix(out.Brief, key)
-		}
-		out.Label = "split brain"
-	}
 }
 
 // A leaderTerm records which node was the leader in a term, and since when.
@@ -82,40 +74,35 @@ func describeLeadersIn(rec *record.Record, shard int, from, to int64) (out []str
 	return out
 }
 
-// isSplitBrain reports whether two different leaders acknowledged the conflicting writes, and the leader of the older
-// term did so after the newer leader had been observed.
-func isSplitBrain(rec *record.Record, c *checker.Conflict, shard int, byID map[int64]*history.Op) bool {
-	switch c.Label {
-	case "lost update", "diverging appends", "lost append", "missing append", "lost acknowledged write":
-	default:
-		return false
+// findRivalWrites returns the writes that prove a split brain. A node that still claimed to lead acknowledged each,
+// although its successor had acknowledged another write before this one was sent.
+func findRivalWrites(rec *record.Record) map[int64]bool {
+	leadership := rec.Testbed.Leaders
+	if !slices.ContainsFunc(leadership, func(e run.LeaderEvent) bool { return len(e.Rivals) > 0 }) {
+		return nil
 	}
-	all := leaderTerms(rec, shard)
-	lastTermOf := func(node string, t int64) (r leaderTerm, ok bool) {
-		for _, x := range all {
-			if x.node == node && x.since <= t {
-				r = x
-				ok = true
-			}
+
+	type ack struct {
+		node string
+		at   int64
+	}
+	firstAcks := map[int]ack{} // of each shard's current leader
+	rivalWrites := map[int64]bool{}
+	// The history is in the order of calls. The judge has read it before, and has reported any error.
+	_, _ = history.Scan(rec.Fsys, func(o *history.Op) {
+		if o.Outcome != history.OK || o.Kind.IsRead() || (o.Kind == history.CAS && !o.Swapped) {
+			return
 		}
-		return r, ok
-	}
-	for i, a := range c.Ops {
-		for _, b := range c.Ops[:i] {
-			x, y := byID[a], byID[b]
-			if x == nil || y == nil || x.Node == y.Node || x.Outcome != history.OK || y.Outcome != history.OK ||
-				x.Kind.IsRead() || y.Kind.IsRead() {
-				continue
-			}
-			if x.Return > y.Return {
-				x, y = y, x
-			}
-			older, ok1 := lastTermOf(y.Node, y.Return)
-			newer, ok2 := lastTermOf(x.Node, x.Return)
-			if ok1 && ok2 && older.term < newer.term && y.Return > newer.since {
-				return true
-			}
+
+		shard := record.ShardOf(&rec.Plan.Target, o.Key)
+		leader, first := leadership.LeaderAt(shard, o.Return), firstAcks[shard]
+		switch {
+		case o.Node == leader.Node && first.node != leader.Node:
+			firstAcks[shard] = ack{leader.Node, o.Return}
+		case leader.Leads(o.Node) || !leadership.Claims(o.Node, shard, o.Return):
+		case first.node == leader.Node && first.at < o.Call:
+			rivalWrites[o.ID] = true
 		}
-	}
-	return false
+	}, run.HistoryFile, run.SpoolFile)
+	return rivalWrites
 }

@@ -1,8 +1,9 @@
 package judge
 
 import (
-	"slices"
+	"bytes"
 	"testing"
+	"testing/fstest"
 
 	"brownout/checker"
 	"brownout/internal/analysis/judge/internal/judgetest"
@@ -64,78 +65,32 @@ func TestViolationReportOmitsFaultsThatNeverRanAndLeadersOfOtherShards(t *testin
 	}
 }
 
-// newSplitBrain returns a lost update in which n2, the leader of term 2 since time 10, acknowledges operation 1 at 20.
-// Then n1, the leader of term 1, acknowledges operation 2 at 30.
-func newSplitBrain() (*record.Record, *checker.Conflict) {
-	rec := &record.Record{}
-	rec.Testbed.Leaders = []run.LeaderEvent{{At: 0, Node: "n1", Term: 1}, {At: 10, Node: "n2", Term: 2}}
-	return rec, &checker.Conflict{Key: "k", Label: "lost update", Ops: []int64{1, 2}, Core: []history.Op{
-		{ID: 1, Kind: history.CAS, Outcome: history.OK, Node: "n2", Return: 20},
-		{ID: 2, Kind: history.CAS, Outcome: history.OK, Node: "n1", Return: 30},
-	}}
-}
-
-// A conflict is a split brain only if the old leader acknowledges a write after the new leader has acknowledged one.
-func TestSplitBrainIsReportedOnlyIfOldLeaderAcknowledgesAWriteAfterNewLeader(t *testing.T) {
-	type conflict = checker.Conflict
+func TestSplitBrainNeedsTwoLeadersThatAcknowledgeWritesAtTheSameTime(t *testing.T) {
+	rivalry := run.Leadership{{Node: "n1"}, {At: 10, Node: "n2", Rivals: []string{"n1"}}, {At: 50, Node: "n2"}}
 	for _, tt := range []struct {
-		name string
-		edit func(*record.Record, *conflict)
-		want bool
+		name      string
+		node      string
+		call, ret int64
+		want      bool
 	}{
-		{"the base case", func(*record.Record, *conflict) {}, true},
-		{"the operations in the other order", func(_ *record.Record, c *conflict) { slices.Reverse(c.Ops) }, true},
-		{"a stale read", func(_ *record.Record, c *conflict) { c.Label = "stale read" }, false},
-		{"the first write is not in the core", func(_ *record.Record, c *conflict) { c.Core = c.Core[1:] }, false},
-		{"the second write is not in the core", func(_ *record.Record, c *conflict) { c.Core = c.Core[:1] }, false},
-		{
-			"the first write timed out", func(_ *record.Record, c *conflict) { c.Core[0].Outcome = history.Unknown },
-			false,
-		},
-		{
-			"the second write timed out", func(_ *record.Record, c *conflict) { c.Core[1].Outcome = history.Unknown },
-			false,
-		},
-		{"the first operation reads", func(_ *record.Record, c *conflict) { c.Core[0].Kind = history.Get }, false},
-		{"the second operation reads", func(_ *record.Record, c *conflict) { c.Core[1].Kind = history.Get }, false},
-		{"the old leader acknowledges first", func(_ *record.Record, c *conflict) { c.Core[1].Return = 15 }, false},
-		{"the second node never led", func(_ *record.Record, c *conflict) { c.Core[1].Node = "n3" }, false},
-		{"the first node never led", func(_ *record.Record, c *conflict) { c.Core[0].Node = "n3" }, false},
-		{
-			"n2 is observed as it acknowledges", func(rec *record.Record, _ *conflict) {
-				rec.Testbed.Leaders[1].At = 20
-			},
-			true,
-		},
-		{"n2 is observed later", func(rec *record.Record, _ *conflict) { rec.Testbed.Leaders[1].At = 21 }, false},
-		{"both have the same term", func(rec *record.Record, _ *conflict) { rec.Testbed.Leaders[1].Term = 1 }, false},
-		{"both acknowledge as n2 is observed", func(_ *record.Record, c *conflict) {
-			slices.Reverse(c.Ops)
-			c.Core[0].Return = 10
-			c.Core[1].Return = 10
-		}, false},
-		{"n1 has been elected again", func(rec *record.Record, _ *conflict) {
-			rec.Testbed.Leaders = append(rec.Testbed.Leaders, run.LeaderEvent{At: 25, Node: "n1", Term: 3})
-		}, false},
-		{"one node whose term was reset", func(rec *record.Record, c *conflict) {
-			c.Core[1].Node = "n2"
-			rec.Testbed.Leaders = append(rec.Testbed.Leaders, run.LeaderEvent{At: 25, Node: "n2", Term: 1})
-		}, false},
+		{"the old leader, after its successor", "n1", 21, 30, true},
+		{"the old leader, with a late reply", "n1", 19, 30, false},
+		{"the old leader, as a follower", "n1", 21, 60, false},
+		{"a follower", "n3", 21, 30, false},
+		{"the successor", "n2", 21, 30, false},
 	} {
-		rec, c := newSplitBrain()
-		tt.edit(rec, c)
-		var out run.Conflict
-		explainConflict(rec, &out, c, nil)
-		judgetest.AssertEqual(t, tt.name, out.Label == "split brain", tt.want)
-	}
-}
+		first, second := judgetest.AckedPut(1, 15, 20), judgetest.AckedPut(2, tt.call, tt.ret)
+		first.ID, second.ID = 1, 2
+		first.Value, second.Value = new("v1"), new("v2")
+		first.Node = "n2"
+		second.Node = tt.node
 
-func TestSplitBrainAppearsInLongAndShortMessages(t *testing.T) {
-	const prefix = "k: two leaders acknowledged writes at the same time: "
-	for brief, want := range map[string]string{"": "", "k: short": prefix + "short"} {
-		rec, c := newSplitBrain()
-		out := run.Conflict{Text: "k: long", Brief: brief}
-		explainConflict(rec, &out, c, nil)
-		judgetest.AssertEqual(t, "texts", []string{out.Text, out.Brief}, []string{prefix + "long", want})
+		var lines []byte
+		for _, o := range []history.Op{first, second} {
+			lines = append(bytes.TrimSpace(history.AppendJSON(lines, &o)), '\n')
+		}
+		rec := &record.Record{Fsys: fstest.MapFS{run.HistoryFile: {Data: lines}}}
+		rec.Testbed.Leaders = rivalry
+		judgetest.AssertEqual(t, tt.name, findRivalWrites(rec)[second.ID], tt.want)
 	}
 }

@@ -103,7 +103,7 @@ func (j *judgement) assessConflict(g *run.Guarantees, v run.Conflict) run.Breach
 
 func (j *judgement) assessByLabel(g *run.Guarantees, v run.Conflict) run.Breach {
 	switch v.Label {
-	case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
+	case "stale read", "non-monotonic read", "cas refused a match", "not linearizable", checker.LabelDiverged:
 		return j.assessStaleRead(g, v.At)
 	case "lost acknowledged write", "lost append", "missing append", "resurrected value":
 		return j.assessMissingWrite(g, v)

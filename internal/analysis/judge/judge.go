@@ -160,7 +160,6 @@ func buildResult(
 	res.Failovers = experiment.CountFailovers(rec, res.Faults)
 	classifyRecovery(rec, &res)
 	applySearchLimits(rec, &res.Progress)
-	res.Replicas = progress.CompareReplicas(rec)
 	addReplicaReads(rec, &res, setAside)
 	res.Replication = nodemetrics.AssessReplication(rec, res.Faults)
 	for _, e := range rec.Events {

@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"brownout/checker"
+	"brownout/internal/analysis/judge/internal/checkers"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/nodemetrics"
+	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -15,20 +17,62 @@ import (
 	"brownout/internal/selector"
 )
 
-// addReplicaReads adds to res what the untimed reads of each replica have shown.
-func addReplicaReads(rec *record.Record, res *run.Result, setAside setAsideReplies) {
-	reads := rec.Testbed.ReplicaReads
-	if res.Consistency.Verdict != string(checker.Illegal) {
-		res.Consistency.FollowerReads = countFollowerReads(rec, setAside.wrong)
-	}
-	if reads == nil {
+// describeReplicasTo gives a key-value checker the evidence by which it names a violation.
+func describeReplicasTo(c checker.Checker, rec *record.Record) {
+	keyValue, isKeyValue := c.(checkers.RegisterChecker)
+	if !isKeyValue {
 		return
 	}
 
-	hasStateHashes := rec.Testbed.Checklist.NodesOf(run.CheckStateHash) != nil // These cover more than the reads do.
-	if !hasStateHashes && res.Replicas.Verdict == findings.Unknown && rec.Testbed.StoreFailure == nil {
-		res.Replicas = compareReadData(rec, reads, setAside.isCache())
+	isCorrupt := func(read history.Op) bool { return read.MayBeCorrupt() }
+	replicas := checker.Replicas{
+		Count:       rec.Plan.Target.Nodes,
+		Reads:       slices.DeleteFunc(slices.Clone(rec.History.SetAside.Reads), isCorrupt),
+		RivalWrites: findRivalWrites(rec),
 	}
+
+	compared := compareReplicas(rec, false)
+	showsOwnCopies := len(compared.States) > 0 || !record.ValueOrZero(rec.Testbed.ReplicaReads).MayBeForwarded
+	replicas.Differ = compared.Verdict == findings.Diverged && showsOwnCopies
+
+	for _, e := range rec.Events {
+		switch e.Type {
+		case run.NodeStarted, run.LeaderChanged, run.FaultFired, run.FaultHealed, run.ActionStarted, run.ActionEnded:
+			replicas.Changes = append(replicas.Changes, e.T)
+		default:
+		}
+	}
+	keyValue.SetReplicas(replicas)
+}
+
+// addReplicaReads adds to res what the replicas' digests, and the untimed reads of each replica, have shown.
+func addReplicaReads(rec *record.Record, res *run.Result, setAside setAsideReplies) {
+	if res.Consistency.Verdict != string(checker.Illegal) {
+		res.Consistency.FollowerReads = countFollowerReads(rec, setAside.wrong)
+	}
+	res.Replicas = compareReplicas(rec, setAside.isCache())
+
+	// A write that only other replicas hold is not lost, but it is just as wrong once the store has recovered.
+	keyValue, isKeyValue := rec.Checker.(checkers.RegisterChecker)
+	if !isKeyValue || rec.Testbed.StoreFailure != nil || res.Replicas.Verdict == findings.Diverged {
+		return
+	}
+	if held := keyValue.Durability().HeldExample; held.IsLacking {
+		res.Replicas.Verdict = findings.Diverged
+		res.Replicas.Why = fmt.Sprintf("replicas differ: %s lacks an acknowledged write of %s, which %s returns",
+			held.MissedBy, held.Key, held.HeldBy)
+	}
+}
+
+// compareReplicas compares the replicas that had caught up: by their digests, or else by their answers.
+func compareReplicas(rec *record.Record, isCache bool) run.Replicas {
+	byDigests := progress.CompareReplicas(rec)
+	hasStateHashes := rec.Testbed.Checklist.NodesOf(run.CheckStateHash) != nil // These cover more than the reads do.
+	reads := rec.Testbed.ReplicaReads
+	if reads == nil || hasStateHashes || byDigests.Verdict != findings.Unknown || rec.Testbed.StoreFailure != nil {
+		return byDigests
+	}
+	return compareReadData(rec, reads, isCache)
 }
 
 // compareReadData returns whether the replicas that had caught up returned the same data.

@@ -67,6 +67,7 @@ func checkAgain(
 		return again, nil, err
 	}
 
+	describeReplicasTo(again, rec)
 	found, err := again.Findings(ctx, opt.CheckerOptions())
 	return again, found, err
 }

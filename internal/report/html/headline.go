@@ -16,6 +16,7 @@ var anomalyTexts = map[string]string{
 	"non-monotonic read":          "a read returned an old value after a newer one was read",
 	"lost acknowledged write":     "an acknowledged write was lost",
 	run.LostOrStaleWrite:          "an acknowledged write was lost, or a read was stale",
+	"diverged replica":            "a replica lacks a write that another one has",
 	"missing append":              "a read lacks an acknowledged append",
 	"lost append":                 "an acknowledged append was lost",
 	"lost update":                 "two updates applied to the same old value, so one was lost",

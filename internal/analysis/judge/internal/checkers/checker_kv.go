@@ -23,6 +23,10 @@ func NewKeyValueChecker(r Input) checker.Checker {
 	if load.StaleReads {
 		k.AllowStaleReads()
 	}
+	if i := slices.IndexFunc(r.Events, func(e run.Event) bool { return e.Type == run.ViolationFound }); i >= 0 {
+		violation, _ := run.Unpack[run.ViolationData](r.Events[i])
+		k.StopAt(violation.Op)
+	}
 	k.SetCrashes(crashesDuringLoad(r))
 	k.Unaudited = !load.ReadsBeforeOverwrite
 	k.conditions = &conditionTally{events: r.Events, staleReads: load.StaleReads, isSearch: r.Plan.Search != nil}

@@ -44,7 +44,7 @@ func ConvertConsistency(c checker.Result) run.Consistency {
 		c := run.Conflict{
 			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: v.Summary(), At: v.At,
 			Arrows: v.Arrows, Brief: v.Brief(),
-			MayBeStale: v.MayBeStale,
+			MayBeStale: v.MayBeStale, Holders: v.Holders, Node: v.Node,
 		}
 		// Brief is empty for a history imported from another tool, which keeps that tool's terminology.
 		if c.Brief != "" {

@@ -283,6 +283,7 @@ func CompareReplicas(rec *record.Record) run.Replicas {
 				out.Why = fmt.Sprintf("replicas differ: %s and %s both applied the log%s up to %d, "+
 					"but their states differ (sha256 %.12s… and %.12s…)",
 					b.Node, a.Node, shardText, a.Applied, b.SHA256, a.SHA256)
+				out.Why += describeOddNode(out.States, a, b)
 				return out
 			}
 		}
@@ -299,6 +300,23 @@ func CompareReplicas(rec *record.Record) run.Replicas {
 		out.Verdict = findings.Unknown // no digests were requested
 	}
 	return out
+}
+
+// describeOddNode names the one of two differing replicas whose state no other has, if the other's state is shared.
+func describeOddNode(states []run.Replica, a, b run.Replica) string {
+	isShared := func(r run.Replica) bool {
+		return slices.ContainsFunc(states, func(other run.Replica) bool {
+			return other.Node != r.Node && other.Shard == r.Shard && other.SHA256 == r.SHA256
+		})
+	}
+
+	switch {
+	case isShared(a) == isShared(b):
+		return ""
+	case isShared(a):
+		return "; the odd node is " + b.Node
+	}
+	return "; the odd node is " + a.Node
 }
 
 // ShardSuffix returns " shard N" if the target has several shards, or else "".

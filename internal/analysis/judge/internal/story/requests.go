@@ -2,6 +2,7 @@ package story
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -171,21 +172,20 @@ func isUneventfulWrite(o *history.Op) bool {
 // did not, it shows when the write was last seen.
 func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 	var lastSeen, lastMiss *history.Op
-	isOverwritten := false
+	overwrittenAt := firstOverwrite(read, write, ofKey)
 	for i := range ofKey {
 		o := &ofKey[i]
+		isOverwritten := o.Return >= overwrittenAt
 		isLaterRead := isAnsweredRead(o) && o.Return > read.Return
 
 		switch {
-		case isLaterRead && hasValueOf(o, write):
+		case isLaterRead && o.Returns(write) && (write.Value != nil || !isOverwritten):
 			s.addRead(o, run.FindsWrite)
 			return
-		case isAnsweredRead(o) && hasValueOf(o, write):
+		case isAnsweredRead(o) && !isLaterRead && o.Returns(write):
 			lastSeen = o
-		case isLaterRead && isSameValue(o.Result, read.Result):
+		case isLaterRead && !isOverwritten && isSameValue(o.Result, read.Result):
 			lastMiss = o
-		case o.Kind != history.Get && o.Kind != history.Append && o.Outcome == history.OK && o.Call > write.Call:
-			isOverwritten = isOverwritten || o.Kind != history.CAS || o.Swapped
 		}
 	}
 
@@ -196,7 +196,22 @@ func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 
 	if lastMiss != nil {
 		s.addRead(lastMiss, run.StillMissesWrite)
-	} else if isOverwritten && read.Phase != history.Final {
+	} else if overwrittenAt < math.MaxInt64 && read.Phase != history.Final {
 		s.notes = append(s.notes, "The key was overwritten, so no later read shows whether the write came back.")
 	}
+}
+
+// firstOverwrite returns the earliest time at which another operation may have replaced a write that a read has missed,
+// or math.MaxInt64. The writes that were acknowledged before the read do not count, since it has missed those too.
+func firstOverwrite(read, write *history.Op, ofKey []history.Op) int64 {
+	first := int64(math.MaxInt64)
+	for _, o := range ofKey {
+		isRefused := o.Outcome == history.Fail || (o.Kind == history.CAS && !o.Swapped)
+		replaces := o.Kind != history.Get && o.Kind != history.Append && !isRefused
+		isMissedToo := o.Outcome == history.OK && o.Return < read.Call
+		if replaces && o.Call > write.Call && !isMissedToo {
+			first = min(first, o.Call)
+		}
+	}
+	return first
 }

@@ -68,6 +68,19 @@ var storyCases = []struct {
 		The key was overwritten, so no later read shows whether the write came back.`,
 	},
 	{
+		"a read that follows an overwrite does not miss the write",
+		func(r *testRun) {
+			r.put(1100, "n1", "v1")
+			r.get(2000, "n1", "")
+			r.request(2500, "n1", history.Delete)
+			r.get(3000, "n1", "")
+		},
+		`✗ 1.100s n1 put "v1" → ok after 10ms (leader in term 1)
+		✗ 2.000s n1 get → no value, out of date (leader in term 1)
+		n1 led from the write to the read that missed it, without an outage or a restart.
+		The key was overwritten, so no later read shows whether the write came back.`,
+	},
+	{
 		"a partition that begins during a request, or had no effect, cuts off no node",
 		func(r *testRun) {
 			r.isolate(1095, 1500, "n1")

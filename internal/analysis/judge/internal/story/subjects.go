@@ -104,6 +104,9 @@ func subjectsOfConflicts(rec *record.Record, res *run.Result, conflicts []*run.C
 		if ops := contradictingOps(c); ops != nil {
 			s = subjectOfRequests(ops, record.ValueOrZero(c.Overtaken), opsByKey[c.Key])
 			s.shard = record.ShardOf(&rec.Plan.Target, c.Key)
+			if c.Holders != "" { // It also covers the reads that the scenario makes no claim about.
+				s.notes = []string{"Replicas: " + c.Holders + "."}
+			}
 			s.notes = append(s.notes, describeLosses(res.Durability)...)
 		}
 

@@ -19,10 +19,6 @@ func elementsOf(value string) []string {
 	return slices.DeleteFunc(elements, func(element string) bool { return element == "" })
 }
 
-func hasValueOf(read, write *history.Op) bool {
-	return read.Result != nil && write.Value != nil && slices.Contains(elementsOf(*read.Result), *write.Value)
-}
-
 // abbreviate shortens a long value to its first and last elements, and to those that one of ops wrote.
 func abbreviate(value *string, ops []history.Op) *string {
 	const maxWholeElements = 5
@@ -44,7 +40,8 @@ func abbreviate(value *string, ops []history.Op) *string {
 
 // missingAppends returns the appends that were acknowledged before a read, and that its result must have but lacks.
 // Those were sent after the result's first element had been acknowledged. If that time is unknown, only contradicting
-// ones count. If there are any, it adds the other contradicting writes that the result lacks.
+// ones count. If there are any, it adds the other contradicting writes that the result lacks. The contradicting
+// writes come first, since a view shows only a few.
 func missingAppends(read *history.Op, contradicting, ofKey []history.Op) (missing []string) {
 	elements := elementsOf(*read.Result)
 	isInResult := map[string]bool{}
@@ -56,6 +53,7 @@ func missingAppends(read *history.Op, contradicting, ofKey []history.Op) (missin
 		return len(elements) > 0 && o.Outcome == history.OK && o.Value != nil && *o.Value == elements[0]
 	})
 
+	var others []string
 	hasAppend := false
 	for _, o := range ofKey {
 		isLeftOut := o.Outcome == history.OK && o.Value != nil && o.Return < read.Call && !isInResult[*o.Value]
@@ -65,16 +63,22 @@ func missingAppends(read *history.Op, contradicting, ofKey []history.Op) (missin
 		if first >= 0 {
 			isRequired = o.Call > ofKey[first].Return && (o.Kind == history.Append || isContradicting)
 		}
-		if isLeftOut && isRequired {
+		if !isLeftOut || !isRequired {
+			continue
+		}
+
+		hasAppend = hasAppend || o.Kind == history.Append
+		if isContradicting {
 			missing = append(missing, *o.Value)
-			hasAppend = hasAppend || o.Kind == history.Append
+		} else {
+			others = append(others, *o.Value)
 		}
 	}
 
 	if !hasAppend {
 		return nil
 	}
-	return missing
+	return append(missing, others...)
 }
 
 func repeatedAppends(value string) (repeated []string) {

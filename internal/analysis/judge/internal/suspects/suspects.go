@@ -4,6 +4,7 @@ package suspects
 
 import (
 	"slices"
+	"strings"
 
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
@@ -11,25 +12,63 @@ import (
 	"brownout/internal/run"
 )
 
-// OfViolation returns the faults that ended after the write that the named check found missing. It returns all faults
-// if the violation is not about one write.
+// OfViolation returns the faults that can explain the first violation of the named check. Those ended after the missing
+// write, and after the last correct read of its key. It returns all faults if the violation is not about one key.
 func OfViolation(rec *record.Record, res *run.Result, check string, faults []run.Fault) []run.Fault {
-	var writeID int64
+	var key string
+	var missed run.Overtaken
+	var conflictOps []int64
 	switch conflicts := res.Consistency.Violations; {
 	case check == run.DurableCheck && len(res.Durability.Lost) > 0:
-		writeID = res.Durability.Lost[0].Op
-	case check == run.LinearizableCheck && len(conflicts) > 0 && conflicts[0].Overtaken != nil:
-		writeID = conflicts[0].Overtaken.Write
+		lost := res.Durability.Lost[0]
+		key = lost.Key
+		missed = run.Overtaken{Op: lost.Read, Write: lost.Op}
+	case check == run.LinearizableCheck && len(conflicts) > 0:
+		key = conflicts[0].Key
+		missed = record.ValueOrZero(conflicts[0].Overtaken)
+		conflictOps = conflicts[0].Ops
 	default:
 		return faults
 	}
 
-	for o := range record.ConcatOps(rec.MeasuredOps.All(), rec.BackgroundOps.All()) {
-		if o.ID == writeID && o.Outcome == history.OK {
-			return slices.DeleteFunc(slices.Clone(faults), func(f run.Fault) bool { return !MayHaveLost(f, o.Return) })
-		}
+	write, lastCorrect := findLastCorrectRead(rec, key, missed, conflictOps)
+	return slices.DeleteFunc(slices.Clone(faults), func(f run.Fault) bool {
+		return f.End < lastCorrect || (write != nil && write.Outcome == history.OK && !MayHaveLost(f, write.Return))
+	})
+}
+
+// findLastCorrectRead returns the missed write, if there is one, and the call of the last read before the miss that
+// returned it or a later value. Without such a write, that is the last read before those among conflictOps.
+func findLastCorrectRead(
+	rec *record.Record, key string, missed run.Overtaken, conflictOps []int64,
+) (write *history.Op, calledAt int64) {
+	isWrong := func(o *history.Op) bool { return o.ID == missed.Op }
+	hasWrite := missed != run.Overtaken{}
+	if !hasWrite {
+		isWrong = func(o *history.Op) bool { return slices.Contains(conflictOps, o.ID) }
 	}
-	return faults
+
+	// The history is in the order of calls. The judge has read it before, and has reported any error.
+	hasMetWrongRead := false
+	isLaterValue := map[string]bool{}
+	_, _ = history.Scan(rec.Fsys, func(o *history.Op) {
+		if write != nil && o.Key == key && o.Value != nil && o.Kind != history.Append && o.Call > write.Return {
+			isLaterValue[strings.Clone(*o.Value)] = true
+		}
+
+		base, _, _ := strings.Cut(record.ValueOrZero(o.Result), "+") // without its appends
+		isRead := o.Key == key && o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS)
+		switch {
+		case hasWrite && o.ID == missed.Write:
+			write = new(o.Clone())
+		case !isRead, hasMetWrongRead, o.Phase == history.Unchecked:
+		case isWrong(o):
+			hasMetWrongRead = true
+		case !hasWrite, write != nil && o.Returns(write), isLaterValue[base]:
+			calledAt = o.Call
+		}
+	}, run.HistoryFile, run.SpoolFile)
+	return write, calledAt
 }
 
 // MayHaveLost reports whether a fault can have discarded a write that was acknowledged at the given time. It cannot if

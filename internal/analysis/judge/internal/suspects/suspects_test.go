@@ -1,7 +1,9 @@
 package suspects
 
 import (
+	"bytes"
 	"testing"
+	"testing/fstest"
 
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
@@ -46,11 +48,23 @@ func TestPowerLossIsASuspectOnlyIfTheStoreDidNotRestartFromIt(t *testing.T) {
 }
 
 func TestSuspectsOfAViolationFollowTheWriteThatItsCheckMissed(t *testing.T) {
-	const early, late = 1, 2 // the IDs of two writes
-	rec := &record.Record{MeasuredOps: &history.Table{}, BackgroundOps: &history.Table{}}
-	t.Cleanup(func() { rec.MeasuredOps.Close() })
-	rec.MeasuredOps.Add(&history.Op{ID: early, Kind: history.Put, Outcome: history.OK, Return: 10})
-	rec.MeasuredOps.Add(&history.Op{ID: late, Kind: history.Put, Outcome: history.OK, Return: 40})
+	const early, late, confirmed, replaced, miss = 1, 2, 3, 7, 5 // the IDs of four writes and a read
+	ops := []history.Op{
+		{ID: early, Kind: history.Put, Value: new("v1"), Return: 10},
+		{ID: replaced, Kind: history.Put, Value: new("v0"), Return: 1},
+		{ID: confirmed, Kind: history.Put, Value: new("v3"), Call: 2, Return: 10},
+		{ID: 4, Kind: history.Get, Result: new("v3"), Call: 31, Return: 32},
+		{ID: late, Kind: history.Put, Value: new("v2"), Call: 35, Return: 40},
+		{ID: miss, Kind: history.Get, Call: 50, Return: 51},
+		{ID: 6, Kind: history.Get, Result: new("v1"), Call: 60, Return: 61},
+	}
+	var lines []byte
+	for _, o := range ops {
+		o.Key = "k1"
+		o.Outcome = history.OK
+		lines = append(bytes.TrimSpace(history.AppendJSON(lines, &o)), '\n')
+	}
+	rec := &record.Record{Fsys: fstest.MapFS{run.HistoryFile: {Data: lines}}}
 	between := []run.Fault{{Start: 20, End: 30}}
 
 	for _, tt := range []struct {
@@ -62,11 +76,14 @@ func TestSuspectsOfAViolationFollowTheWriteThatItsCheckMissed(t *testing.T) {
 		{run.DurableCheck, late, early, 0},
 		{run.LinearizableCheck, late, early, 1},
 		{run.LinearizableCheck, early, late, 0},
+		{run.DurableCheck, confirmed, early, 0},
+		{run.LinearizableCheck, early, confirmed, 0},
+		{run.DurableCheck, replaced, early, 0},
 		{"another check", late, late, 1},
 	} {
 		res := &run.Result{}
-		res.Durability.Lost = []run.LostWrite{{Op: tt.lost}}
-		res.Consistency.Violations = []run.Conflict{{Overtaken: &run.Overtaken{Write: tt.overtaken}}}
+		res.Durability.Lost = []run.LostWrite{{Key: "k1", Op: tt.lost, Read: miss}}
+		res.Consistency.Violations = []run.Conflict{{Key: "k1", Overtaken: &run.Overtaken{Op: miss, Write: tt.overtaken}}}
 
 		if got := OfViolation(rec, res, tt.check, between); len(got) != tt.wantSuspects {
 			t.Errorf("%+v: got %d suspects", tt, len(got))
