@@ -83,8 +83,10 @@ type Options struct {
 	InspectProcesses func(node string, pids []int)
 	// OnExecutionEnded is called when execution has ended and before the run is judged, which may take minutes.
 	OnExecutionEnded func()
-	OnResult         func(run.Result) error // called after the reports are written; an error fails the run
-	Warn             func(error)            // called with errors that do not affect the verdict
+	// OnSlowVerdict is called from another goroutine if the verdict and the reports take longer than a few seconds.
+	OnSlowVerdict func()
+	OnResult      func(run.Result) error // called after the reports are written; an error fails the run
+	Warn          func(error)            // called with errors that do not affect the verdict
 
 	// WillDiscard reports whether the caller will remove a run with this result. Such a run gets only a result.json
 	// without a diagnosis, and no reports.
@@ -223,9 +225,16 @@ func isRejectedBeforeStart(err error) bool {
 	return dir || target || errors.Is(err, errors.ErrUnsupported)
 }
 
+// slowVerdict is the time after which a user may take a silent run for a hang.
+const slowVerdict = 5 * time.Second
+
 // judge computes the run's verdict from its files, writes the reports into the run directory and returns the exit code.
 // nodesRunning is true if the cluster has not been stopped yet.
 func (a *activeRun) judge(ctx context.Context, nodesRunning bool) (int, error) {
+	if a.OnSlowVerdict != nil {
+		defer time.AfterFunc(slowVerdict, a.OnSlowVerdict).Stop()
+	}
+
 	a.addToStore()
 	if a.helperCrashStacks != nil && a.helperCrashStacks() != "" {
 		if err := a.recordCrash(a.helperCrashStacks()); err != nil {

@@ -38,9 +38,15 @@ func (p *ProgressPrinter) PrintEvent(e run.Event) {
 	if p.Output.Term.Details {
 		line = tui.EventLine(e)
 	}
-	if line == "" {
-		return
+	if line != "" {
+		p.printLine(e.T, line)
 	}
+}
+
+// PrintNote prints a line that has no time in the run.
+func (p *ProgressPrinter) PrintNote(note string) { p.printLine(0, note) }
+
+func (p *ProgressPrinter) printLine(t int64, line string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.eraseLocked()
@@ -49,8 +55,8 @@ func (p *ProgressPrinter) PrintEvent(e run.Event) {
 		w = &p.buffer
 	}
 	at := "" // events before the load get no timestamp, because the run's clock starts with the load
-	if e.T > 0 {
-		at = fmt.Sprintf("%.1fs", float64(e.T)/1e9)
+	if t > 0 {
+		at = fmt.Sprintf("%.1fs", float64(t)/1e9)
 	}
 	line = fmt.Sprintf("%8s  %s%s", at, p.label, QuoteLog(line))
 	message, excerpt, hasExcerpt := strings.Cut(line, "\n")

@@ -273,6 +273,7 @@ func newRunnerOptions(o *console.Output, l LoadedScenario, dir, id, label string
 			console.OnlyKeepingNodesUp.Store(false)
 			lines.ClearStatus()
 		},
+		OnSlowVerdict: func() { lines.PrintNote("checking the history and reading the logs") },
 		OnResult: func(res run.Result) error {
 			if !o.JSON {
 				return nil
