@@ -226,29 +226,20 @@ func readHistory(fsys fs.FS, name string, visit func(*history.Op)) error {
 	return err
 }
 
-// leaderChangeMarks returns a mark for each recorded change of leadership from one node to another. With several
-// shards, each mark names its shard.
+// leaderChangeMarks returns a mark for each election that the result counts. With several shards, each mark names its
+// shard.
 func (r *runData) leaderChangeMarks() (marks []Mark) {
-	current := map[int]string{}
-	for _, e := range r.events {
-		if e.Type != run.LeaderChanged || e.Node == "" {
-			continue
+	record := run.LeadershipOf(r.events)
+	hasShards := slices.ContainsFunc(record, func(e run.LeaderEvent) bool { return e.Shard > 0 })
+
+	for _, e := range record.Elections() {
+		mark := Mark{At: seconds(e.At), Text: e.Node + " is leader", Kind: "leader"}
+		if hasShards {
+			mark.Text += fmt.Sprint(" of shard ", e.Shard)
 		}
-		d, err := run.Unpack[run.LeaderData](e)
-		if err != nil {
-			continue // readEvents has already reported events that cannot be decoded.
-		}
-		shard := 0
-		shardSuffix := ""
-		if d.Shard != nil {
-			shard, shardSuffix = *d.Shard, fmt.Sprintf(" of shard %d", *d.Shard)
-		}
-		if before, known := current[shard]; known && before != e.Node {
-			marks = append(marks, Mark{At: seconds(e.T), Text: e.Node + " is leader" + shardSuffix, Kind: "leader"})
-		}
-		current[shard] = e.Node
+		marks = append(marks, mark)
 	}
-	return marks
+	return slices.Compact(marks)
 }
 
 // marks returns the points in time that the charts mark: leader changes, fixes and node exits.
