@@ -118,9 +118,10 @@ type HeldWrite struct {
 func (h HeldWrite) String() string {
 	missedBy := cmp.Or(h.MissedBy, "the store")
 	if h.HeldBy == h.MissedBy {
-		return missedBy + " was stale: it returned the write later"
+		return missedBy + " was stale: it later returned that write or a newer one"
 	}
-	return fmt.Sprintf("%s was stale: %s returned the write afterwards", missedBy, cmp.Or(h.HeldBy, "another node"))
+	heldBy := cmp.Or(h.HeldBy, "another node")
+	return fmt.Sprintf("%s was stale: %s later returned that write or a newer one", missedBy, heldBy)
 }
 
 // showsTwoCopies reports whether a write was read before any read missed it, and a node that knew the write then went
@@ -272,7 +273,8 @@ func (d *durabilityCheck) nameConflict(c *Conflict, later *laterReads) {
 	case isHeld && held.IsLacking && d.replicas != nil && d.replicas.Differ && !d.hasTwoCopies:
 		c.Label = LabelDiverged
 		c.Node = held.MissedBy
-		c.Holders = fmt.Sprintf("%s diverged: it still lacks the write, which %s returned", held.MissedBy, held.HeldBy)
+		c.Holders = fmt.Sprintf("%s diverged: it still lacks the write, but %s returned that write or a newer one",
+			held.MissedBy, held.HeldBy)
 	case isHeld:
 		c.Label = labelWithoutLoss(c.Label)
 		c.Node = held.MissedBy
