@@ -1,7 +1,7 @@
 // Command raftbugs measures how many bugs brownout finds without being told about them. It plants them, one at a time,
 // in a small service on hashicorp/raft and etcd-io/raft, and prints a Markdown table. The set "real" has open bugs of
-// hashicorp/raft instead. A failure counts only if the nodes' own record of that run shows harm. Run it as root, in the
-// root of the repository.
+// hashicorp/raft instead. A failure counts only if the nodes' own record of that run shows harm. At the end, package
+// factcheck verifies what brownout has said about the runs. Run it as root, in the root of the repository.
 //
 //	raftbugs [-mode MODE] [-set SET] [-only NAME,...]
 //
@@ -19,6 +19,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -81,10 +82,26 @@ func measure(bn bench, mode, set, only string) (err error) {
 		return err
 	}
 	results, err := runTrials(selected, trial)
-	if err == nil && slices.ContainsFunc(results, isUnexpected) {
+	if err != nil {
+		return err
+	}
+
+	if slices.ContainsFunc(results, isUnexpected) {
 		err = errors.New("a result is not what this mode requires; the runs are in " + bn.dir)
 	}
-	return err
+	return errors.Join(err, checkStatements(bn.dir))
+}
+
+// checkStatements verifies the verdicts and the stories of the runs below dir against their raw files.
+func checkStatements(dir string) error {
+	cmd := exec.Command("go", "test", "-count=1", "-run", "^TestStatementsOfOtherRuns", "./internal/dev/factcheck")
+	cmd.Env = append(os.Environ(), "BROWNOUT_FACTCHECK="+dir)
+
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("check the statements of the runs: %w\n%s", err, output)
+	}
+	fmt.Println("No verdict or story contradicts its run's files.")
+	return nil
 }
 
 func selectBugs(set, only string) (selected []bug, err error) {
