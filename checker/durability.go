@@ -38,7 +38,7 @@ type DurabilityResult struct {
 	Why          string // the reason for an Unknown verdict
 
 	// MayBeStale counts the lost writes that a stale read can explain as well. Either only an audit read missed them,
-	// usually because the key was then overwritten, or the store has answered other final reads from a stale copy.
+	// usually because the key was then overwritten, or the final reads may have come from a stale or diverged copy.
 	MayBeStale int
 
 	// Held counts the acknowledged writes that a final read missed, but that a replica returned afterwards. They are
@@ -260,7 +260,7 @@ func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reporte
 		}
 
 		wasConfirmed, wasReported := reported[x.ID]
-		reported[x.ID] = wasConfirmed || r.Phase == finalPhase
+		reported[x.ID] = wasConfirmed || (r.Phase == finalPhase && !d.replicas.isByOddNode(r.Op))
 		if !wasReported {
 			d.res.MayBeStale++
 		}

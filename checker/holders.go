@@ -15,7 +15,7 @@ import (
 //
 //	no replica returns the write                  lost
 //	the node, or another one, returns it later    stale, on the node that missed it
-//	the node never does, and the replicas differ  diverged, on that node
+//	the node never does, and its data differ      diverged, on that node
 //	no read shows either                          only what contradicts
 //
 // A replica that refuses a read has no say, and one that forwards it repeats its leader. So an answer with the write
@@ -29,6 +29,8 @@ type Replicas struct {
 	// Differ is set if replicas that had reached the same position held different data at the end. Answers that may
 	// have come from a cache do not prove that.
 	Differ bool
+	// Odd has the replicas whose digests then differed from most others. A write that they lack may exist elsewhere.
+	Odd []string
 	// Changes are the times of the restarts, elections and faults, at each of which a node may have discarded data.
 	Changes []int64
 	// RivalWrites has the IDs of the writes that one leader acknowledged while another one did so too.
@@ -43,6 +45,11 @@ func (s *Survey) SetReplicas(r Replicas) {
 		read := &r.Reads[i]
 		s.durability.extraReads[read.Key] = append(s.durability.extraReads[read.Key], op{read, read.Return})
 	}
+}
+
+// isByOddNode reports whether a replica in r.Odd answered a read. r may be nil.
+func (r *Replicas) isByOddNode(read *history.Op) bool {
+	return r != nil && slices.Contains(r.Odd, read.Node)
 }
 
 // lastAnswers holds each node's latest read of one key.
@@ -282,6 +289,10 @@ func (d *durabilityCheck) nameConflict(c *Conflict, later *laterReads) {
 	case !d.lostKeys[c.Key], d.hasTwoCopies:
 		c.Label = labelWithoutLoss(c.Label)
 	case !namesLoss(c.Label):
+	case later != nil && d.replicas.isByOddNode(later.read):
+		c.Label = LabelDiverged
+		c.Node = later.read.Node
+		c.Holders = c.Node + " diverged: its state differs from that of other replicas at the same position"
 	case !d.isAnyLossConfirmed():
 		c.MayBeStale = true
 	case later != nil && d.replicas != nil && d.replicas.Count > 1:

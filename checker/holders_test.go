@@ -74,6 +74,8 @@ func TestViolationIsNamedByWhatTheReplicasHold(t *testing.T) {
 			Replicas{Reads: answerOf("n3", "c", 30), Differ: true},
 			"stale read, n3, ok",
 		},
+		{"the leader's digest is odd", missedAtEnd(), Replicas{Odd: []string{"n1"}}, "diverged replica, n1, lost"},
+		{"a follower's digest is odd", missedAtEnd(), Replicas{Odd: []string{"n2"}}, "lost acknowledged write, , lost"},
 		{
 			"a second leader acknowledged it", missedAtEnd(),
 			Replicas{RivalWrites: map[int64]bool{2: true}},

@@ -58,9 +58,9 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 	}
 
 	linearizable := k.evidence.linearizableFinding(k.result, d)
-	if linearizable.Verdict == Illegal {
-		linearizable.Hint = k.describeReplicas()
-		linearizable.Why = strings.TrimSuffix(linearizable.Why+"; "+linearizable.Hint, "; ")
+	if hint := k.describeReplicas(); hint != "" && linearizable.Verdict == Illegal {
+		linearizable.Hint = hint
+		linearizable.Why += "; " + hint
 	}
 	return []Finding{linearizable, k.durabilityFinding(d)}, nil
 }

@@ -31,7 +31,7 @@ var plantedBugs = []struct {
 	{"ack-before-quorum", []string{"stale read", "lost acknowledged write", "lost append"}},
 	{"ack-before-fsync", []string{"stale read", "lost acknowledged write", "lost append"}},
 	{"double-apply", []string{"double apply"}},
-	{"append-lost", []string{"lost append", "missing append"}},
+	{"append-lost", []string{"lost append", "missing append", "diverged replica"}},
 	{"delete-resurrects", []string{"resurrected value"}},
 	{"short-snapshot", []string{"diverging appends", "replicas diverged", "stale read", "lost acknowledged write", "lost append", "resurrected value"}},
 	{"snapshot-names", []string{"crash"}},

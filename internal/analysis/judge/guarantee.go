@@ -103,10 +103,12 @@ func (j *judgement) assessConflict(g *run.Guarantees, v run.Conflict) run.Breach
 
 func (j *judgement) assessByLabel(g *run.Guarantees, v run.Conflict) run.Breach {
 	switch v.Label {
-	case "stale read", "non-monotonic read", "cas refused a match", "not linearizable", checker.LabelDiverged:
+	case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
 		return j.assessStaleRead(g, v.At)
 	case "lost acknowledged write", "lost append", "missing append", "resurrected value":
 		return j.assessMissingWrite(g, v)
+	case checker.LabelDiverged:
+		return j.assessUnlessDataLost(g, replicasAgree, v.At)
 	case "phantom value", "read from the future":
 		return j.assessBasicGuarantee(g, readsWrittenValues, v.At)
 	case checkers.LabelAbortedWrite:

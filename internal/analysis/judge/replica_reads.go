@@ -34,6 +34,9 @@ func describeReplicasTo(c checker.Checker, rec *record.Record) {
 	compared := compareReplicas(rec, false)
 	showsOwnCopies := len(compared.States) > 0 || !record.ValueOrZero(rec.Testbed.ReplicaReads).MayBeForwarded
 	replicas.Differ = compared.Verdict == findings.Diverged && showsOwnCopies
+	if replicas.Differ {
+		replicas.Odd = progress.OddNodes(compared.States)
+	}
 
 	for _, e := range rec.Events {
 		switch e.Type {

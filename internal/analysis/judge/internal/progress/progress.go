@@ -283,7 +283,9 @@ func CompareReplicas(rec *record.Record) run.Replicas {
 				out.Why = fmt.Sprintf("replicas differ: %s and %s both applied the log%s up to %d, "+
 					"but their states differ (sha256 %.12s… and %.12s…)",
 					b.Node, a.Node, shardText, a.Applied, b.SHA256, a.SHA256)
-				out.Why += describeOddNode(out.States, a, b)
+				if odd := OddNodes(out.States); len(odd) == 1 {
+					out.Why += "; the odd node is " + odd[0]
+				}
 				return out
 			}
 		}
@@ -302,21 +304,25 @@ func CompareReplicas(rec *record.Record) run.Replicas {
 	return out
 }
 
-// describeOddNode names the one of two differing replicas whose state no other has, if the other's state is shared.
-func describeOddNode(states []run.Replica, a, b run.Replica) string {
-	isShared := func(r run.Replica) bool {
-		return slices.ContainsFunc(states, func(other run.Replica) bool {
-			return other.Node != r.Node && other.Shard == r.Shard && other.SHA256 == r.SHA256
-		})
-	}
+// OddNodes returns the replicas whose state is not that of most replicas at their position.
+func OddNodes(states []run.Replica) (odd []string) {
+	for _, r := range states {
+		votes := 0
+		for _, other := range states {
+			switch {
+			case other.Shard != r.Shard || other.Applied != r.Applied:
+			case other.SHA256 == r.SHA256:
+				votes++
+			default:
+				votes--
+			}
+		}
 
-	switch {
-	case isShared(a) == isShared(b):
-		return ""
-	case isShared(a):
-		return "; the odd node is " + b.Node
+		if votes <= 0 && !slices.Contains(odd, r.Node) {
+			odd = append(odd, r.Node)
+		}
 	}
-	return "; the odd node is " + a.Node
+	return odd
 }
 
 // ShardSuffix returns " shard N" if the target has several shards, or else "".
