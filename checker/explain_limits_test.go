@@ -124,7 +124,8 @@ func TestViolationsAreRankedBySeverityThenTimeThenOperationCount(t *testing.T) {
 	} {
 		k := keyInCallOrder(tt.hist)
 		never := func() bool { return false }
-		c, ok := findBestConflict(k, k.ops, newValueIndex(k.ops), messageFormatter{isLock: tt.isLock}, stopPoint{}, never)
+		format := messageFormatter{isLock: tt.isLock}
+		c, ok := findBestConflict(k, k.ops, newValueIndex(k.ops), format, stopPoint{}, never)
 		if got := conflictHeading(c); !ok || got != tt.want || c.More != tt.more {
 			t.Errorf("%s: %s and %d more, want %s and %d more", tt.name, got, c.More, tt.want, tt.more)
 		}

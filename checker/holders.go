@@ -139,7 +139,8 @@ func (d *durabilityCheck) showsTwoCopies(final, write *op, ops []op) bool {
 		return false
 	}
 
-	reads := slices.DeleteFunc(slices.Concat(ops, d.extraReads[write.Key]), func(o op) bool { return !o.observesState() })
+	reads := slices.Concat(ops, d.extraReads[write.Key])
+	reads = slices.DeleteFunc(reads, func(o op) bool { return !o.observesState() })
 	sortOps(reads)
 
 	var seen *op
@@ -169,7 +170,7 @@ const maxSuccessors = 64
 // laterReads is what the nodes returned after a read had missed a write.
 type laterReads struct {
 	read, write *history.Op
-	// successors are the last writes that replaced the write before the read. A node that has one of them lacks nothing.
+	// successors are the last writes that replaced the write before the read. Each counts as the write itself.
 	successors []history.Op
 
 	last    lastAnswers

@@ -124,8 +124,8 @@ func suggestRemedy(err error, steps []Step) string {
 }
 
 // missingFilePattern matches the lines in which programs report a file or a module that they cannot find.
-var missingFilePattern = regexp.MustCompile(
-	`(?im)^.*(no such file|no module named|not found|(cannot|can't|could not|unable to) (find|open|load|locate|read)).*$`)
+var missingFilePattern = regexp.MustCompile(`(?im)^.*(no such file|no module named|not found` +
+	`|(cannot|can't|could not|unable to) (find|open|load|locate|read)).*$`)
 
 // suggestShow returns the remedy for a node whose log misses an entry of the scenario's directory, or else "". A
 // module's name lacks the extension of its file. shown has the paths that the node sees already.

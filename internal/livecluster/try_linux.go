@@ -133,7 +133,8 @@ func TryScenario(ctx context.Context, o StartOptions, rehearsal Rehearsal, show 
 	if failed, isNotReady := errors.AsType[*cluster.NotReadyError](err); isNotReady && o.Plan.Target.Program != nil {
 		program := o.Plan.Target.Program
 		shown := slices.Concat(program.Command, program.Show)
-		tried.Remedy = cmp.Or(suggestShow(tried.Logs[failed.Node], os.DirFS(filepath.Dir(o.Plan.File)), shown), tried.Remedy)
+		scenarioDir := os.DirFS(filepath.Dir(o.Plan.File))
+		tried.Remedy = cmp.Or(suggestShow(tried.Logs[failed.Node], scenarioDir, shown), tried.Remedy)
 	}
 	return tried, err
 }

@@ -44,32 +44,15 @@ func explainConflict(rec *record.Record, out *run.Conflict, c *checker.Conflict,
 	out.Context = append(out.Context, describeLeadersIn(rec, shard, from, to)...)
 }
 
-// A leaderTerm records which node was the leader in a term, and since when.
-type leaderTerm struct {
-	node  string
-	term  int64
-	since int64
-}
-
-// leaderTerms returns the leaders of a shard in chronological order.
-func leaderTerms(rec *record.Record, shard int) []leaderTerm {
-	var out []leaderTerm
-	for _, l := range rec.Testbed.Leaders {
-		if l.Node != "" && l.Shard == shard {
-			out = append(out, leaderTerm{l.Node, int64(l.Term), l.At})
-		}
-	}
-	return out
-}
-
 func describeLeadersIn(rec *record.Record, shard int, from, to int64) (out []string) {
-	all := leaderTerms(rec, shard)
-	for i, r := range all {
-		if r.since > to || (i+1 < len(all) && all[i+1].since < from) {
-			continue
+	isOfRivals := func(e run.LeaderEvent) bool { return e.IsOfRivals }
+	leaders := slices.DeleteFunc(rec.Testbed.Leaders.Known(), isOfRivals)
+	since := leaders.LeaderAt(shard, from-1).At
+	for _, e := range leaders {
+		if e.Shard == shard && since <= e.At && e.At <= to {
+			out = append(out, fmt.Sprintf("%s led%s%s, as reported from %s", e.Node, progress.ShardSuffix(rec, shard),
+				run.TermNote(int64(e.Term)), quantity.TimeOffset(e.At)))
 		}
-		out = append(out, fmt.Sprintf("%s led%s%s, as reported from %s", r.node, progress.ShardSuffix(rec, shard),
-			run.TermNote(r.term), quantity.TimeOffset(r.since)))
 	}
 	return out
 }

@@ -83,7 +83,8 @@ func TestSuspectsOfAViolationFollowTheWriteThatItsCheckMissed(t *testing.T) {
 	} {
 		res := &run.Result{}
 		res.Durability.Lost = []run.LostWrite{{Key: "k1", Op: tt.lost, Read: miss}}
-		res.Consistency.Violations = []run.Conflict{{Key: "k1", Overtaken: &run.Overtaken{Op: miss, Write: tt.overtaken}}}
+		missed := &run.Overtaken{Op: miss, Write: tt.overtaken}
+		res.Consistency.Violations = []run.Conflict{{Key: "k1", Overtaken: missed}}
 
 		if got := OfViolation(rec, res, tt.check, between); len(got) != tt.wantSuspects {
 			t.Errorf("%+v: got %d suspects", tt, len(got))
