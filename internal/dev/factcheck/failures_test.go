@@ -27,12 +27,17 @@ var failureRules = []rule{
 				return f.ID == id && f.Kind == kind && waited.is(wait.End-min(f.End, wait.Start))
 			})
 		}),
-	clause(`(?:{name} )?((?:serves no|is not ready|has not caught up)[^;]*?)(?: \(also failed: ([^)]*)\))?(?:;|$)`,
-		(*scope).hasFailed),
+	clause(`(?:{name} )?((?:`+failedStates+`)[^;]*?)(?: \(also failed: ([^)]*)\))?(?:;|$)`, (*scope).hasFailed),
+	clause(`{names} and {name} (?:both|all) claim to be the leader(?:, since {time})?`,
+		func(s *scope, nodes []string, lastNode string, since figure) bool {
+			failure := s.storeFailure()
+			claims := func(node string) bool { return s.loggedRole(node, failure.At) != "follower" }
+			return all(append(nodes, lastNode), claims) && since.is(failure.Data.RivalsSince) && failure.Type != ""
+		}),
 	clause(`no error found in {file}`, func(s *scope, file string) bool {
 		return strings.HasPrefix(file, "nodes/"+s.node+"/") && !slices.ContainsFunc(s.log(file), fatalLine.MatchString)
 	}),
-	clause(`first error in {file}: (.*?)(?:; the power loss discarded.*)?$`, func(s *scope, file, text string) bool {
+	clause(`first error in {file}: (.*?)(?:; the power loss|; (?:only|this [a-z ]*) names: synced|$).*`, func(s *scope, file, text string) bool {
 		return slices.ContainsFunc(s.log(file), func(line string) bool { return quotes(text, line) })
 	}),
 
@@ -48,7 +53,8 @@ var failureRules = []rule{
 	}),
 	clause(`the baseline already did not keep up with the load[^;]*`, nil), // The metrics have tests of their own.
 
-	clause(`replicas differ on {n} of {n} keys?, {time} after they had caught up: ([^;]*)`, (*scope).differOnKeys),
+	clause(`replicas differ on {n} of {n} keys?, {time} after they had caught up: `+
+		`([^;]*(?:; the odd node is [\w-]+)?)`, (*scope).differOnKeys),
 	clause(`replicas differ: {name} and {name} both applied the log(?: of shard \d+)? up to {n}, `+
 		`but their states differ \(sha256 (\w+)… and (\w+)…\)`,
 		func(s *scope, a, b string, position int, digestA, digestB string) bool {
@@ -57,8 +63,9 @@ var failureRules = []rule{
 	clause(`replicas differ`, func(s *scope) bool {
 		return s.replicasDiffer() || slices.ContainsFunc(filter(s.history, (*op).isAcknowledged), s.isHeldByOnlySome)
 	}),
+	clause(`the odd node is {name}`, (*scope).isOdd),
 	clause(`has another state than {names} at position {n}`, func(s *scope, others []string, position int) bool {
-		return s.hasEvent("replica.state", func(e event) bool {
+		return s.at.is(last(s.eventsOf("replica.state")).At) && s.hasEvent("replica.state", func(e event) bool {
 			return e.Node == s.node && e.Data.Applied == position && isSameSet(others, s.differFrom(e))
 		})
 	}),
@@ -67,6 +74,8 @@ var failureRules = []rule{
 	clause(`\[(≈?){time} {name} {file}:{n}\] {text}`, (*scope).isLogLine),
 	clause(`read {file} from line {n}`, func(s *scope, file string, line int) bool { return line <= len(s.log(file)) }),
 }
+
+const failedStates = `serves no|is not ready|has not caught up|does not follow`
 
 var fatalLine = regexp.MustCompile(`^panic: |^fatal error: |\[FATAL\]`)
 

@@ -37,6 +37,10 @@ var faultRules = []rule{
 			return s.hasDiscarded(f, files) && s.mayBeCause(f)
 		})
 	}),
+	clause(`(?:only names: synced reverts|this requires names: synced, which reverted) ([^;]*?)(?:, but|;) `+
+		`the default model[^;]*`, func(s *scope, files string) bool {
+		return slices.ContainsFunc(s.faults(), func(f fault) bool { return s.hasDiscarded(f, files) })
+	}),
 
 	clause(`cut off from {names}`, func(s *scope, peers []string) bool {
 		return all(peers, s.isUnreachable) && 2*len(slices.Compact(peers)) >= len(s.nodes())
@@ -99,7 +103,7 @@ func (r *rawRun) measured(f fault) map[string]any {
 
 func (r *rawRun) hasDiscarded(f fault, files string) bool {
 	unsynced, _ := r.measured(f)["unsynced_files"].(string)
-	names, _ := r.measured(f)["strict_only_names"].(string)
+	names, _ := r.measured(f)["strict_only"].(string)
 	return isShortFor(files, unsynced) || isShortFor(files, names)
 }
 

@@ -65,6 +65,7 @@ type event struct {
 		Start                int64  `json:"start_ns"`
 		End                  int64  `json:"end_ns"`
 		Waited               int64  `json:"waited_ns"`
+		RivalsSince          int64  `json:"contested_ns"`
 		DifferingKeys        int    `json:"differing_keys"`
 		Nodes                []struct{ Node, State, Log string }
 		Replicas             []struct {
