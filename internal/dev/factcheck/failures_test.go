@@ -37,9 +37,10 @@ var failureRules = []rule{
 	clause(`no error found in {file}`, func(s *scope, file string) bool {
 		return strings.HasPrefix(file, "nodes/"+s.node+"/") && !slices.ContainsFunc(s.log(file), fatalLine.MatchString)
 	}),
-	clause(`first error in {file}: (.*?)(?:; the power loss|; (?:only|this [a-z ]*) names: synced|$).*`, func(s *scope, file, text string) bool {
-		return slices.ContainsFunc(s.log(file), func(line string) bool { return quotes(text, line) })
-	}),
+	clause(`first error in {file}: (.*?)(?:; the power loss|; (?:only|this [a-z ]*) names: synced|$).*`,
+		func(s *scope, file, text string) bool {
+			return slices.ContainsFunc(s.log(file), func(line string) bool { return quotes(text, line) })
+		}),
 
 	clause(`hang\b`, nil), // The period that follows is the proof.
 	clause(`no (write|read) is \w+ for {time}, of {n} sent`, func(s *scope, kind string, length figure, sent int) bool {
@@ -75,7 +76,7 @@ var failureRules = []rule{
 	clause(`read {file} from line {n}`, func(s *scope, file string, line int) bool { return line <= len(s.log(file)) }),
 }
 
-const failedStates = `serves no|is not ready|has not caught up|does not follow`
+const failedStates = `serves no|is not ready|has not caught up|does not follow|claims to be the leader`
 
 var fatalLine = regexp.MustCompile(`^panic: |^fatal error: |\[FATAL\]`)
 

@@ -51,7 +51,7 @@ const figurePattern = `-?\d+(?:\.\d+)? ?(?:ns|µs|ms|s)\b`
 var placeholders = strings.NewReplacer(
 	"{n}", `(\d+)`, // int
 	"{time}", `(`+figurePattern+`)`, // figure
-	"{value}", `("(?:[^"\\]|\\.)*"|no value|absent|the absent key)`, // value
+	"{value}", `("(?:"…"|[^"\\]|\\.)*"|no value|absent|the absent key)`, // value
 	"{op}", `((?:client \d+'s )?[a-z]+(?: \d+)? \((?:op \d+, )?[\w-]+, -?\d[^)]*\))`, // *op
 	"{name}", `([\w.-]*\w)`, // string: a node, a key, a fault or a kind
 	"{names}", `([\w>-]+(?:, ?[\w>-]*\d)*)`, // []string
@@ -173,7 +173,7 @@ func (f figure) minus(other figure) figure { return figure{f.min - other.max, f.
 type value string
 
 func (v value) is(actual *string) bool {
-	text, err := strconv.Unquote(string(v))
+	text, err := strconv.Unquote(strings.ReplaceAll(string(v), `"…"`, "…"))
 	if err != nil || actual == nil {
 		return err != nil && actual == nil
 	}

@@ -106,6 +106,11 @@ var sentenceRules = []rule{
 		func(s *scope, o *op, written, found value) bool {
 			return (written == "" || written.is(o.Value)) && (found == "" || found.is(o.Result))
 		}),
+	clause(`the {n} operations that had deleted the key by then all returned before that operation was called, `+
+		`the last, op {n}, at {time}`, (*scope).followsDeletes),
+	clause(`only op {n} had deleted the key by then, and it returned at {time}, before that operation was called`,
+		func(s *scope, id int, at figure) bool { return s.followsDeletes(1, id, at) }),
+	clause(`no operation had deleted the key by then`, func(s *scope) bool { return s.earlierDeletes() == nil }),
 	clause(`directly replaced that version, so it cannot reappear`, func(s *scope) bool {
 		return s.op.mayHaveWritten() && s.op.Kind != "put"
 	}),
@@ -117,7 +122,9 @@ var sentenceRules = []rule{
 	clause(`an older value|nothing could have removed it`, func(s *scope) bool {
 		return s.writesMissedBy(s.op) != nil
 	}),
-	clause(`starts with the earlier write {value}`, func(s *scope, v value) bool { return v.is(&split(s.op.Result)[0]) }),
+	clause(`starts with the earlier write {value}`, func(s *scope, v value) bool {
+		return v.is(&split(s.op.Result)[0])
+	}),
 	clause(`no operation (?:wrote|had written by then)`, func(s *scope) bool { return s.isPhantom(s.op) }),
 	clause(`swapped although it found {value} and expected {value}`, func(s *scope, found, expect value) bool {
 		return s.op.Swapped && found.is(s.op.Result) && expect.is(s.op.Expect) && found != expect
@@ -193,6 +200,20 @@ func (s *scope) lacks(elements []string, more int) bool {
 
 	isCounted := more == 0 || (len(appends) <= more && more <= len(unnamed))
 	return len(filter(missed, isNamed)) == len(elements) && isCounted
+}
+
+// earlierDeletes returns the deletes that were sent before the request that was named last.
+func (s *scope) earlierDeletes() []*op {
+	return filter(s.opsOfKey[s.key], func(o *op) bool {
+		return o.mayHaveWritten() && o.Value == nil && o.Call < s.op.Call
+	})
+}
+
+func (s *scope) followsDeletes(count, lastID int, returned figure) bool {
+	deletes := s.earlierDeletes()
+	isDone := func(o *op) bool { return o.done < s.op.Call }
+	isLast := func(o *op) bool { return o.ID == int64(lastID) && returned.is(o.Return) }
+	return len(deletes) == count && all(deletes, isDone) && isLast(last(deletes))
 }
 
 func (o *op) repeats(element string) bool {

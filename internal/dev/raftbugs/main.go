@@ -89,7 +89,10 @@ func measure(bn bench, mode, set, only string) (err error) {
 	if slices.ContainsFunc(results, isUnexpected) {
 		err = errors.New("a result is not what this mode requires; the runs are in " + bn.dir)
 	}
-	return errors.Join(err, checkStatements(bn.dir))
+	if slices.ContainsFunc(results, func(r result) bool { return r.alarm != "" }) { // A hunt keeps no passing runs.
+		err = errors.Join(err, checkStatements(bn.dir))
+	}
+	return err
 }
 
 // checkStatements verifies the verdicts and the stories of the runs below dir against their raw files.
