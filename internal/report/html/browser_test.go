@@ -97,9 +97,10 @@ func TestExternalStoryOfEtcdLeadsToItsLogsInEachBrowser(t *testing.T) {
 
 	for _, browser := range []string{"chromium", "firefox-esr"} {
 		t.Run(browser, func(t *testing.T) {
+			needs.Host(t, needs.Program(browser))
 			program, err := exec.LookPath(browser)
 			if err != nil {
-				t.Skipf("no %s here: apt install %[1]s", browser)
+				t.Fatal(err)
 			}
 
 			out, err := exec.CommandContext(t.Context(), "node", "web/test/story.js", program, report, mailedCopy).CombinedOutput()
