@@ -1,7 +1,7 @@
 # An image with brownout, for CI. docs/reference/host.md lists what the container needs.
 #   docker build -t brownout -f Containerfile .
 #   docker run --rm --privileged -v "$PWD:/work" brownout brownout test ./scenarios/...
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN make install DESTDIR=/out

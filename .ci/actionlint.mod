@@ -2,7 +2,7 @@
 //   go get -modfile=.ci/actionlint.mod -tool github.com/rhysd/actionlint/cmd/actionlint
 module brownout
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/rhysd/actionlint/cmd/actionlint
 

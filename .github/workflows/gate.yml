@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 45
     # .ci/run needs root and installs Debian 12's packages, which Ubuntu lacks or has in other versions.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # --init reaps the processes that tests orphan. With the host's cgroup namespace, the gate's own containers
       # can enable controllers.
       options: --privileged --init --cgroupns=host
@@ -28,7 +28,7 @@ jobs:
       - uses: actions/checkout@v6
         with: {persist-credentials: false}
       - uses: actions/setup-node@v6
-        with: {node-version: 22}
+        with: {node-version: 26}
       - uses: actions/cache@v5
         with:
           path: /var/cache/go

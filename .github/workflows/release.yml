@@ -12,7 +12,7 @@ jobs:
       - uses: actions/checkout@v6
         with: {persist-credentials: false}
       - uses: actions/setup-go@v6
-        with: {go-version: "1.26", check-latest: true, cache: false}
+        with: {go-version: "1.27", check-latest: true, cache: false}
       - run: make package ARCHES="amd64 arm64" VERSION="$GITHUB_REF_NAME"
       # gh publishes the release only after all files are uploaded, so the action never sees a part of one.
       - name: Publish

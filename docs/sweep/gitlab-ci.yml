@@ -1,6 +1,6 @@
 # Each runner needs privileged = true and a machine of its own. Set BROWNOUT_URL to brownout's git URL.
 sweep:
-  image: golang:1.26
+  image: golang:1.27
   parallel: 4
   timeout: 3h
   script:
@@ -11,7 +11,7 @@ sweep:
     paths: [results]
 
 merge:
-  image: golang:1.26
+  image: golang:1.27
   needs: [sweep]
   when: always # also after a shard has found a violation
   script:

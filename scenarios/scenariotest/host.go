@@ -54,7 +54,7 @@ func goTestRemedy(lack privileges.Lack) string {
 		return "Run:\n  go test -exec sudo ./..."
 	}
 	return "Start this container as root with --privileged, or run this on its host, in the module's directory:\n" +
-		`  docker run --rm --privileged -v "$PWD:/work" -w /work -e BROWNOUT_REQUIRE=root golang:1.26 go test ./...`
+		`  docker run --rm --privileged -v "$PWD:/work" -w /work -e BROWNOUT_REQUIRE=root golang:1.27 go test ./...`
 }
 
 // skipUnlessRequired ends a test that this host cannot run. With BROWNOUT_REQUIRE=root the test fails, so that CI

@@ -53,7 +53,7 @@ func (p programsOfOtherModule) addExamples(t *testing.T, root string) (wantOutpu
 // build returns the directory that holds the executables.
 func (p programsOfOtherModule) build(t *testing.T, root string) string {
 	dir := t.TempDir()
-	files := map[string]string{"go.mod": "module other\n\ngo 1.26.0\n", "go.work": "go 1.26.0\nuse .\nuse " + root}
+	files := map[string]string{"go.mod": "module other\n\ngo 1.27.0\n", "go.work": "go 1.27.0\nuse .\nuse " + root}
 	for name, source := range p {
 		files[name+"/main.go"] = source
 	}

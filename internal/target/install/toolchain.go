@@ -17,7 +17,7 @@ import (
 
 const (
 	// preferredGoVersion can build every tested version of every store. It is the version in brownout's go.mod.
-	preferredGoVersion = "go1.26.0"
+	preferredGoVersion = "go1.27.0"
 	// minSwitchingGoVersion is the first Go version that downloads a newer toolchain when a module requires one.
 	minSwitchingGoVersion = "go1.21.0"
 )
@@ -38,7 +38,7 @@ var (
 // A toolchain is an installed go command.
 type toolchain struct {
 	path    string
-	version string // such as go1.26.0; empty if the command does not work
+	version string // such as go1.27.0; empty if the command does not work
 }
 
 func (t toolchain) String() string {

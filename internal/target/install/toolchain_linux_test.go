@@ -32,13 +32,13 @@ func TestFindGoChoosesANewEnoughToolchain(t *testing.T) {
 		want     int    // index of the version that findGo must choose
 		wantErr  string // expected substring of the error
 	}{
-		{"first version that is new enough", []string{"go1.19.8", "go1.24.1", "go1.26.0", "go1.27.2"}, 2, ""},
-		{"release candidate is older than its release", []string{"go1.26rc1", "go1.100.0"}, 1, ""},
-		{"a development version", []string{"broken", "devel go1.27-abcdef"}, 1, ""},
+		{"first version that is new enough", []string{"go1.19.8", "go1.24.1", "go1.27.0", "go1.27.2"}, 2, ""},
+		{"release candidate is older than its release", []string{"go1.27rc1", "go1.100.0"}, 1, ""},
+		{"a development version", []string{"broken", "devel go1.28-abcdef"}, 1, ""},
 		{"newest version that can switch toolchains", []string{"go1.21.0", "go1.24.1", "go1.19.8"}, 1, ""},
 		{"only an old version", []string{"go1.19.8"}, 0, "/go is go1.19.8"},
 		{"only a broken command", []string{"broken"}, 0, "/go is not a working Go"},
-		{"no go command", nil, 0, "needs Go 1.26.0 or newer, but there is none"},
+		{"no go command", nil, 0, "needs Go 1.27.0 or newer, but there is none"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var paths []string
@@ -67,7 +67,7 @@ func TestPreferredGoVersionMatchesGoMod(t *testing.T) {
 // The go command is searched for in PATH and then in the home directory. $GO overrides the search.
 func TestGoCommandIsSearchedForInPATHBeforeTheHomeDirectory(t *testing.T) {
 	home := t.TempDir()
-	sdk := fakeGo(t, filepath.Join(home, "sdk/go1.26.0/bin"), "go1.26.0", "")
+	sdk := fakeGo(t, filepath.Join(home, "sdk/go1.27.0/bin"), "go1.27.0", "")
 	t.Setenv("HOME", home)
 	t.Setenv("PATH", "/first:.:/second")
 	t.Setenv("GO", "")
@@ -100,7 +100,7 @@ func TestBuildAsRootLeavesNoRootOwnedFilesInUserHome(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The "program" that this Go builds is the list of directories that a real Go would write to.
-	t.Setenv("GO", fakeGo(t, t.TempDir(), "go1.26.0",
+	t.Setenv("GO", fakeGo(t, t.TempDir(), "go1.27.0",
 		`[ $1 != build ] || echo "$HOME $XDG_CONFIG_HOME $GOCACHE $GOMODCACHE $GOPATH" >"$4"`))
 	t.Setenv("HOME", home)
 	t.Setenv(DirEnv, "")

@@ -99,9 +99,9 @@ var Examples = []example{
 			"main.go", "api.go", "store.go", "snapshots.go", "go.mod", "go.sum", "raftkv_test.go", "github-workflow.yml",
 		},
 		hasGoTests: true,
-		needs:      "Go 1.25 or later",
+		needs:      "Go 1.27 or later",
 		prepare:    []string{"CGO_ENABLED=0 go build -o raftkv ."},
-		note: "The build needs Go 1.25 or later, and downloads hashicorp/raft. The run passes. " +
+		note: "The build needs Go 1.27 or later, and downloads hashicorp/raft. The run passes. " +
 			"To see a stale read, add: --set target.env.READS=stale",
 	},
 }

@@ -1,12 +1,12 @@
 module brownout/internal/dev/raftbugs/service
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/hashicorp/raft v1.8.0
 	github.com/hashicorp/raft-boltdb/v2 v2.2.2
 	go.etcd.io/raft/v3 v3.7.0
-	golang.org/x/sys v0.49.0
+	golang.org/x/sys v0.51.0
 	google.golang.org/protobuf v1.36.12
 )
 
