@@ -29,7 +29,8 @@ func commandSections(parent *cobra.Command) string {
 		name := strings.TrimPrefix(cmd.CommandPath(), "brownout ")
 		usage := strings.TrimSuffix(cmd.UseLine(), " [flags]")
 		section := fmt.Sprintf("\n## %s\n\n%s: `%s`\n\n", name, cmd.Short, usage)
-		for _, m := range flagUsagePattern.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages(), -1) {
+		usages := strings.ReplaceAll(cmd.LocalFlags().FlagUsages(), "[=true|false]", "") // It holds for every switch.
+		for _, m := range flagUsagePattern.FindAllStringSubmatch(usages, -1) {
 			section += doctest.ListItem(m[1], m[2])
 		}
 		sections = append(sections, strings.TrimRight(section, "\n")+"\n"+commandSections(cmd))

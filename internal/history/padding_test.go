@@ -10,12 +10,13 @@ import (
 
 func TestPaddingCompressesByTheRequestedRatio(t *testing.T) {
 	const huffmanRatio = 8.0 / 6 // the ratio that DEFLATE's Huffman coder achieves on 64 distinct symbols
+	const storedRatio = 0.99     // of blocks that it leaves uncompressed, with their headers
 	for _, tt := range []struct {
 		padding     Padding
 		least, most float64
 	}{
-		{Padding{256, 1}, 1, huffmanRatio * 1.03},
-		{Padding{8 << 10, 1}, 1, huffmanRatio * 1.01},
+		{Padding{256, 1}, storedRatio, huffmanRatio * 1.03},
+		{Padding{8 << 10, 1}, storedRatio, huffmanRatio * 1.01},
 		{Padding{8 << 10, 3}, 3, 3 * huffmanRatio * 1.01},
 		{Padding{8 << 10, 10}, 10, 10 * huffmanRatio * 1.01},
 		{Padding{8 << 10, 0}, 100, 1000},
