@@ -10,8 +10,10 @@ import (
 	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/run/periods"
 )
 
 // explainConflict adds context to a conflict: the faults that were active during its operations, and the leaders at
@@ -58,7 +60,8 @@ func describeLeadersIn(rec *record.Record, shard int, from, to int64) (out []str
 }
 
 // findRivalWrites returns the writes that prove a split brain. A node that still claimed to lead acknowledged each,
-// although its successor had acknowledged another write before this one was sent.
+// although its successor had acknowledged another write before this one was sent. The node may only have passed the
+// write on, unless it has acknowledged one while it was cut off from its successor.
 func findRivalWrites(rec *record.Record) map[int64]bool {
 	leadership := rec.Testbed.Leaders
 	if !slices.ContainsFunc(leadership, func(e run.LeaderEvent) bool { return len(e.Rivals) > 0 }) {
@@ -71,6 +74,9 @@ func findRivalWrites(rec *record.Record) map[int64]bool {
 	}
 	firstAcks := map[int]ack{} // of each shard's current leader
 	rivalWrites := map[int64]bool{}
+	commitsAlone := map[string]bool{}
+	faults := periods.OfFaultsAndActions(rec.Index().SortedEvents, math.MaxInt64)
+
 	// The history is in the order of calls. The judge has read it before, and has reported any error.
 	_, _ = history.Scan(rec.Fsys, func(o *history.Op) {
 		if o.Outcome != history.OK || o.Kind.IsRead() || (o.Kind == history.CAS && !o.Swapped) {
@@ -84,8 +90,18 @@ func findRivalWrites(rec *record.Record) map[int64]bool {
 			firstAcks[shard] = ack{leader.Node, o.Return}
 		case leader.Leads(o.Node) || !leadership.Claims(o.Node, shard, o.Return):
 		case first.node == leader.Node && first.at < o.Call:
-			rivalWrites[o.ID] = true
+			commitsAlone[o.Node] = commitsAlone[o.Node] || wasCutOffFrom(leader.Node, o, faults)
+			rivalWrites[o.ID] = commitsAlone[o.Node]
 		}
 	}, run.HistoryFile, run.SpoolFile)
 	return rivalWrites
+}
+
+// wasCutOffFrom reports whether a fault cut a link between a peer and a request's node, from the call to the reply.
+func wasCutOffFrom(peer string, o *history.Op, faults []periods.Period) bool {
+	isBetween := func(l run.Link) bool { return l.Touches(peer) && l.Touches(o.Node) }
+	return slices.ContainsFunc(faults, func(f periods.Period) bool {
+		return f.Contains(o.Call) && f.Contains(o.Return) && record.EffectsOfEvent(f.Began).Any(plan.DropsConnections) &&
+			slices.ContainsFunc(f.Began.Site().Links, isBetween)
+	})
 }

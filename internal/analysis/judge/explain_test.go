@@ -75,6 +75,7 @@ func TestSplitBrainNeedsTwoLeadersThatAcknowledgeWritesAtTheSameTime(t *testing.
 	}{
 		{"the old leader, after its successor", "n1", 21, 30, true},
 		{"the old leader, with a late reply", "n1", 19, 30, false},
+		{"the old leader, which can pass the write on", "n1", 41, 45, false},
 		{"the old leader, as a follower", "n1", 21, 60, false},
 		{"a follower", "n3", 21, 30, false},
 		{"the successor", "n2", 21, 30, false},
@@ -91,6 +92,10 @@ func TestSplitBrainNeedsTwoLeadersThatAcknowledgeWritesAtTheSameTime(t *testing.
 		}
 		rec := &record.Record{Fsys: fstest.MapFS{run.HistoryFile: {Data: lines}}}
 		rec.Testbed.Leaders = rivalry
+		rec.Events = []run.Event{
+			{T: 5, Type: run.FaultFired, Fault: "f1", Kind: "net.partition", Nodes: []string{"n1>n2", "n3>n2"}},
+			{T: 40, Type: run.FaultHealed, Fault: "f1"},
+		}
 		judgetest.AssertEqual(t, tt.name, findRivalWrites(rec)[second.ID], tt.want)
 	}
 }
