@@ -192,6 +192,9 @@ func mayElectTooSlowly(r run.Result) bool {
 // wasOverloadedBeforeFaults reports whether an overload in the baseline can explain the verdict.
 func wasOverloadedBeforeFaults(r run.Result) bool {
 	consequences := []run.Reason{run.Hang, run.NotRecovered, run.HostBusy, run.NothingObserved, run.NoFailover}
+	if r.Reason == run.NotRecovered && r.Progress.Verdict == "stalled" {
+		return false // The store served no write at all, and did not resume long after the load.
+	}
 	return r.Recovery != nil && r.Recovery.Class == run.Overloaded && slices.Contains(consequences, r.Reason)
 }
 

@@ -10,6 +10,7 @@ import (
 func TestAdviceForAStoreThatIsTooSlowForTheTimeline(t *testing.T) {
 	const slowTimeline, lowerRate = "timeline=raft-slow-elections", "did not keep up before any fault"
 	overloaded := &run.Recovery{Class: run.Overloaded}
+	stall := run.Progress{Verdict: "stalled"}
 	inconclusive := func(reason run.Reason, failovers run.Failovers) run.Result {
 		return run.Result{Verdict: run.Inconclusive, Reason: reason, Failovers: &failovers}
 	}
@@ -24,6 +25,8 @@ func TestAdviceForAStoreThatIsTooSlowForTheTimeline(t *testing.T) {
 		{inconclusive(run.FaultNotFired, run.Failovers{Outages: 5}), slowTimeline, false},
 		{inconclusive(run.DiskFull, run.Failovers{Outages: 5, AreNeeded: true}), slowTimeline, false},
 		{run.Result{Verdict: run.Fail, Reason: run.Hang, Recovery: overloaded}, lowerRate, true},
+		{run.Result{Verdict: run.Fail, Reason: run.NotRecovered, Recovery: overloaded}, lowerRate, true},
+		{run.Result{Verdict: run.Fail, Reason: run.NotRecovered, Recovery: overloaded, Progress: stall}, lowerRate, false},
 		{run.Result{Verdict: run.Fail, Reason: run.NodeEnded, Recovery: overloaded}, lowerRate, false},
 		{run.Result{Verdict: run.Fail, Reason: run.Hang, Recovery: &run.Recovery{Class: run.Stuck}}, lowerRate, false},
 	} {
