@@ -43,9 +43,10 @@ var failureRules = []rule{
 		}),
 
 	clause(`hang\b`, nil), // The period that follows is the proof.
-	clause(`no (write|read) is \w+ for {time}, of {n} sent`, func(s *scope, kind string, length figure, sent int) bool {
-		return s.isStall(kind, length, s.at, sent)
-	}),
+	clause(`no (write|read) is \w+ for {time}, of {n} attempted`,
+		func(s *scope, kind string, length figure, sent int) bool {
+			return s.isStall(kind, length, s.at, sent)
+		}),
 	clause(`no (write|read) was \w+ for {time} starting at {time} \({n} attempted\)`, (*scope).isStall),
 	clause(`with no fault active and a quorum up`, func(s *scope) bool {
 		isActive := func(f fault) bool { return f.Start < s.at.min && s.at.max < f.End }
@@ -106,12 +107,12 @@ func (s *scope) hasFailed(node, state, others string) bool {
 	return stateOf[s.node] == state && all(strings.Fields(others), isListed)
 }
 
-// isStall reports whether so many of the load's reads or writes were sent in a period, and none succeeded in it.
+// isStall reports whether so many of the load's reads or writes were attempted in a period, and none succeeded in it.
 func (s *scope) isStall(kind string, length, start figure, sent int) bool {
 	end := start.plus(length)
 	s.at = figure{end.min - 1, end.min}
 
-	requests := filter(s.history, func(o *op) bool {
+	requests := filter(slices.Concat(s.history, s.unsent), func(o *op) bool {
 		return o.Phase == "" && o.Return > o.Call && (o.Kind == "get") == (kind == "read")
 	})
 	succeeds := func(o *op) bool { return o.Outcome == "ok" && start.max < o.Return && o.Return < end.min }

@@ -24,6 +24,7 @@ const (
 type rawRun struct {
 	fsys     fs.FS
 	history  []*op // in the order of their replies
+	unsent   []*op // the requests that found no node; history lacks them
 	opsOfKey map[string][]*op
 	opByID   map[int64]*op
 	events   []event // in the order of time
@@ -77,13 +78,16 @@ type event struct {
 func readRawRun(fsys fs.FS) (*rawRun, error) {
 	ops, opsErr := readLines[*op](fsys, "history.jsonl")
 	events, eventsErr := readLines[event](fsys, "events.jsonl")
-	ops = slices.DeleteFunc(ops, func(o *op) bool { return o.Node == "" && strings.HasPrefix(o.Error, "not sent") })
+	foundNoNode := func(o *op) bool { return o.Node == "" && strings.HasPrefix(o.Error, "not sent") }
+	unsent := filter(ops, foundNoNode)
+	ops = slices.DeleteFunc(ops, foundNoNode)
 	slices.SortStableFunc(ops, func(a, b *op) int { return cmp.Compare(a.Return, b.Return) })
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.At, b.At) })
 
 	r := &rawRun{
 		fsys:     fsys,
 		history:  ops,
+		unsent:   unsent,
 		opsOfKey: map[string][]*op{},
 		opByID:   map[int64]*op{},
 		events:   events,

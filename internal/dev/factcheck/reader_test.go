@@ -114,6 +114,7 @@ var plainWords = []rule{
 	clause(`(?:but|and|which|although)\b`, nil),
 	clause(`if followers may be stale, set workload.endpoints: leader`, nil),
 	clause(`it counts because [^;]*`, nil),
+	clause(`if a supervisor would restart it[^;]*`, nil),
 	clause(`(?:if a run with names: ordered passes|this (?:may|does not) require names: synced)[^;]*`, nil),
 	clause(`the power loss discarded only what common file systems can lose`, nil),
 }

@@ -327,7 +327,7 @@ var storyCases = []struct {
 		`5.000s f2 disk.delay on n1 until 5.500s
 		10.000s f3 disk.delay on n1 until 10.500s
 		15.000s f4 disk.delay on n1 until 15.500s
-		✗ 16.000s no write is acknowledged for 14s, of 70 sent`,
+		✗ 16.000s no write is acknowledged for 14s, of 70 attempted`,
 	},
 	{
 		"one replica differs since all were last equal",

@@ -247,7 +247,7 @@ func failureSteps(rec *record.Record, res *run.Result) (steps []run.StoryStep) {
 		if stall.OfReads {
 			lack = "no read is answered"
 		}
-		text := fmt.Sprintf("%s for %s, of %d sent", lack, quantity.Time(stall.End-stall.Start), stall.Tried)
+		text := fmt.Sprintf("%s for %s, of %d attempted", lack, quantity.Time(stall.End-stall.Start), stall.Tried)
 		steps = append(steps, textEvidence(stall.Start, "", text))
 	}
 	return steps
