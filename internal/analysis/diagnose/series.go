@@ -99,7 +99,10 @@ func (s *series) growth(from, to int64) (float64, bool) {
 	from = max(from, s.times[0])
 	a, ok := s.valueAt(from)
 	b, ok2 := s.valueAt(to)
-	return b - a, ok && ok2 && to > from
+	if !ok || !ok2 || to <= from {
+		return 0, false
+	}
+	return b - a, true
 }
 
 // typicalStallLength returns, for a counter of stalled time, the mean length of an uninterrupted stall weighted by that

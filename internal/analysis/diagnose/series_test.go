@@ -179,3 +179,9 @@ func TestMatchesSinceReturnsTheStartOfAnUnbrokenSeriesOfSamples(t *testing.T) {
 		assertEqual(t, formatNS(float64(at)), []any{since, ok}, []any{max(want, 0), want >= 0})
 	}
 }
+
+func TestUnknownGrowthIsZero(t *testing.T) {
+	grown, isKnown := counterBySecond(5, 5).growth(1e9, 60e9)
+	assertEqual(t, "known after the last sample", isKnown, false)
+	assertEqual(t, "growth", grown, 0.0)
+}
