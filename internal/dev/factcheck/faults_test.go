@@ -24,6 +24,15 @@ var faultRules = []rule{
 			}
 			return s.findFault(id, kind, s.at) && isSameSet(links, s.fault.Site) && to.is(s.fault.End)
 		}),
+	clause(`{name} {name} {n} links among {names} until {time}`,
+		func(s *scope, id, kind string, count int, nodes []string, to figure) bool {
+			isAmong := func(link string) bool { return slices.Contains(linksBetween(nodes, nodes), link) }
+			hasAllLinks := func(node string) bool { // The summary would hide that one node is the target.
+				return all(s.fault.Site, func(link string) bool { return slices.Contains(strings.Split(link, ">"), node) })
+			}
+			return s.findFault(id, kind, s.at) && len(s.fault.Site) == count && all(s.fault.Site, isAmong) &&
+				!slices.ContainsFunc(nodes, hasAllLinks) && to.is(s.fault.End)
+		}),
 	clause(`\{([^}]*)\}`, (*scope).wasRequested),
 	clause(`not verified`, func(s *scope) bool { return s.fault.ID != "" }), // The meters have tests of their own.
 

@@ -92,7 +92,7 @@ var sentenceRules = []rule{
 		return gap.is(actual) && (v == "" || v.is(before.Value))
 	}),
 	clause(`the older value's write \(op {n}\) had returned at {time}`, func(s *scope, id int, at figure) bool {
-		return s.pick(func(o *op) bool { return o.ID == int64(id) && at.is(o.done) })
+		return s.pick(func(o *op) bool { return o.ID == int64(id) && at.is(o.Return) })
 	}),
 	clause(`op {n} had read the older value and returned at {time}`, func(s *scope, id int, at figure) bool {
 		return s.pick(func(o *op) bool { return o.ID == int64(id) && o.isRead() && at.is(o.Return) })

@@ -62,15 +62,19 @@ func (r *rawRun) misses(read, write *op) bool {
 	}
 
 	base := read.elements[0]
+	ops := r.opsOfKey[read.Key]
 	mayHaveReplacedIt := func(o *op) bool {
-		return o.written() == base && o.mayHaveWritten() && o.Call <= read.Return && o.done >= write.Call
+		// Of two concurrent writes, the later one is that which a read returned after both.
+		showsOrder := func(x *op) bool { return x.returns(write) && o.done < x.Call && x.Return < read.Call }
+		isPossible := o.written() == base && o.mayHaveWritten() && o.Call <= read.Return && o.done >= write.Call
+		isConcurrent := write.isAcknowledged() && o.Call <= write.Return
+		return isPossible && (!isConcurrent || !slices.ContainsFunc(ops, showsOrder))
 	}
 	showsItOnBase := func(o *op) bool {
 		isSwap := o == write && o.Kind == "cas"
 		return base != "" && (isSwap || o.returns(write)) && o.elements[0] == base
 	}
 
-	ops := r.opsOfKey[read.Key]
 	return !slices.ContainsFunc(ops, mayHaveReplacedIt) || slices.ContainsFunc(ops, showsItOnBase)
 }
 
@@ -102,10 +106,24 @@ func (r *rawRun) isLost(write *op) bool {
 	return !slices.ContainsFunc(r.nodes(), func(node string) bool { return hasIt[node] })
 }
 
-// isGoneAtEnd reports whether a final read missed a write that is lost.
+// isGoneAtEnd reports whether a final read missed a write, and no node has it or a later one. It is false if the order
+// of the write and that of the final value is open.
 func (r *rawRun) isGoneAtEnd(write *op) bool {
-	isFinalMiss := func(o *op) bool { return o.Phase == "final" && r.misses(o, write) }
-	return slices.ContainsFunc(r.opsOfKey[write.Key], isFinalMiss) && r.isLost(write)
+	ops := r.opsOfKey[write.Key]
+	final := slices.IndexFunc(ops, func(o *op) bool { return o.Phase == "final" && r.misses(o, write) })
+	if final < 0 || !r.isLost(write) {
+		return false
+	}
+
+	isConcurrent := func(o *op) bool {
+		return o.mayHaveWritten() && ops[final].returns(o) && o.Call <= write.done && write.Call <= o.done
+	}
+	lastReads := map[string]*op{}
+	for _, o := range filter(ops[final:], (*op).isRead) {
+		lastReads[o.Node] = o
+	}
+	lacksIt := func(node string) bool { return lastReads[node] == nil || r.misses(lastReads[node], write) }
+	return !slices.ContainsFunc(ops, isConcurrent) && all(r.nodes(), lacksIt)
 }
 
 // isProvenLost reports whether more than a stale read speaks for a loss. The write is gone at the end, or a later write
