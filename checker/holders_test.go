@@ -149,3 +149,12 @@ func TestStaleReadDoesNotMakeTheNextSwapALostUpdate(t *testing.T) {
 		t.Errorf("%+v, %v; want a stale read by operation %d", res.Conflicts, err, staleRead)
 	}
 }
+
+func TestSwapThatOnlyAReadContradictsIsNoLostUpdate(t *testing.T) {
+	h := newTestHistory().put("1", 0, 1).put("2", 2, 5).put("1", 3, 4).get("2", 6, 7).cas("1", "3", "1", 8, 9)
+
+	res, err := Check(t.Context(), h.ops, Options{})
+	if err != nil || len(res.Conflicts) != 1 || res.Conflicts[0].Label == "lost update" {
+		t.Errorf("%+v, %v; want one conflict, in which the read may be stale", res.Conflicts, err)
+	}
+}
