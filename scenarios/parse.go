@@ -13,6 +13,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/internal/textfile"
 	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -445,7 +446,7 @@ func (doc *document) storedSource(original []byte) []byte {
 			return []byte(text)
 		}
 	case !doc.hasExternalInput && len(doc.overrides) == 0:
-		return original
+		return textfile.Decode(original)
 	case !doc.treeDiffersFromText && root.Equal(doc.root): // They differ if an override has a literal ${.
 		return []byte(doc.text)
 	}

@@ -412,7 +412,7 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"name: small", "name: !!str small", "!!str", "tags and directives", ""},
 	{"  warmup: 1s", "\twarmup: 1s", "\t", "a tab in the indentation", "spaces"},
 	{"name: small", "name: sm\x00all", "\x00", "control character 0x00", ""},
-	{"name: small", "name: sm\xffall", "\xff", "not UTF-8", ""},
+	{"name: small", "name: sm\xffall", "\xff", "not UTF-8", "save the file as UTF-8"},
 }
 
 func TestParseErrorsPointAtTheInvalidText(t *testing.T) {
@@ -656,18 +656,25 @@ func deeplyNestedYAML(n int) string {
 	return b.String()
 }
 
-func TestParseAcceptsByteOrderMarkAndCRLF(t *testing.T) {
+func TestParseAcceptsByteOrderMarksCRLFAndAnyByteInAComment(t *testing.T) {
 	plain, err := Parse([]byte(smallScenario), "x.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := Parse([]byte("\ufeff"+strings.ReplaceAll(smallScenario, "\n", "\r\n")), "x.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	got.Hash = plain.Hash
-	if diff := cmp.Diff(plain, got); diff != "" {
-		t.Error(diff)
+
+	for name, src := range map[string]string{
+		"UTF-8":        "\ufeff" + strings.ReplaceAll(smallScenario, "\n", "\r\n"),
+		"UTF-16":       "\xfe\xff\x00" + strings.Join(strings.Split(smallScenario, ""), "\x00"),
+		"Windows-1252": strings.Replace(smallScenario, "name: small", "name: small # caf\xe9", 1),
+	} {
+		got, err := Parse([]byte(src), "x.yaml")
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		got.Hash = plain.Hash
+		if diff := cmp.Diff(plain, got); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
 	}
 }
 

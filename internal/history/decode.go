@@ -282,7 +282,7 @@ func (d *lineDecoder) readString() (string, error) {
 			raw := d.in[start:d.pos]
 			d.pos++
 			if !ascii && !utf8.ValidString(raw) {
-				return "", fmt.Errorf("column %d: text is not UTF-8", start+1)
+				return "", fmt.Errorf("column %d: text is not UTF-8: save the file as UTF-8", start+1)
 			}
 			if !escaped {
 				return raw, nil

@@ -19,6 +19,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/quantity"
+	"brownout/internal/textfile"
 )
 
 const (
@@ -104,8 +105,7 @@ func readRequest(body io.Reader) (req request, err error) {
 		return req, errTooLarge
 	}
 
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
-	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder := json.NewDecoder(textfile.NewReader(bytes.NewReader(data)))
 	decoder.DisallowUnknownFields()
 	err = decoder.Decode(&req)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

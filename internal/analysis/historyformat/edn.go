@@ -196,7 +196,7 @@ func (r *ednReader) readString() (any, error) {
 		switch c {
 		case '"':
 			if !utf8.Valid(b) {
-				return nil, r.errorf("text is not UTF-8")
+				return nil, r.errorf("text is not UTF-8: save the file as UTF-8")
 			}
 			return ednString(b), nil
 		case '\\':
@@ -360,7 +360,7 @@ func (r *ednReader) readToken(c byte) (string, error) {
 		}
 	}
 	if !utf8.Valid(b) {
-		return "", r.errorf("text is not UTF-8")
+		return "", r.errorf("text is not UTF-8: save the file as UTF-8")
 	}
 	return string(b), nil
 }

@@ -12,8 +12,10 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"unicode/utf8"
 
 	"brownout/internal/history"
+	"brownout/internal/textfile"
 )
 
 // etcd's robustness tests write each client's requests and responses as a sequence of JSON objects. The types below
@@ -176,6 +178,10 @@ func decodeEtcd(r io.Reader) (ops []etcdOp, err error) {
 }
 
 func (o *etcdOp) decode(text []byte) error {
+	if !utf8.Valid(text) { // encoding/json would replace the bytes, and two keys could become one
+		return errors.New("text is not UTF-8: " + textfile.Remedy)
+	}
+
 	err := json.Unmarshal(text, o)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Errorf("%s: a %s, want %s", wrong.Field, wrong.Value, wrong.Type.Kind())

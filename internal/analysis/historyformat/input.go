@@ -8,9 +8,8 @@ import (
 	"fmt"
 	"io"
 
-	"golang.org/x/text/encoding/unicode"
-
 	"brownout/internal/history"
+	"brownout/internal/textfile"
 )
 
 // unsupportedCompression maps magic numbers to the names of compression formats that cannot be read.
@@ -19,8 +18,7 @@ var unsupportedCompression = map[string]string{
 	"PK\x03\x04": "zip",
 }
 
-// decodeInput returns the content of r as UTF-8, decoding gzip and UTF-16 if needed, and the size of the content, or 0
-// if the size is unknown. UTF-16 is supported because PowerShell's > operator writes it.
+// decodeInput returns the text of r, which may be gzipped, and an estimate of its size, or 0 if there is none.
 func decodeInput(r io.Reader) (br *bufio.Reader, size int64, err error) {
 	br = bufio.NewReaderSize(r, 1<<18)
 	if s, ok := r.(interface{ Size() int64 }); ok {
@@ -39,15 +37,7 @@ func decodeInput(r io.Reader) (br *bufio.Reader, size int64, err error) {
 			return nil, 0, fmt.Errorf("the file is compressed with %s: decompress it first, or use gzip", compression)
 		}
 	}
-	switch {
-	case startsWith(br, "\ufeff"):
-		_, _ = br.Discard(3) // skip the byte order mark, which was just peeked
-	case startsWith(br, "\xff\xfe"), startsWith(br, "\xfe\xff"):
-		utf16 := unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM)
-		br = bufio.NewReaderSize(utf16.NewDecoder().Reader(br), br.Size())
-		size = 0
-	}
-	return br, size, nil
+	return bufio.NewReaderSize(textfile.NewReader(br), br.Size()), size, nil
 }
 
 func startsWith(br *bufio.Reader, prefix string) bool {

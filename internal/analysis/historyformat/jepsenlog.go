@@ -10,8 +10,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"brownout/internal/history"
+	"brownout/internal/textfile"
 )
 
 // A Jepsen log mixes operations with other lines. An operation has a process, a type, a function, a value and
@@ -80,10 +82,14 @@ func plainLogText(line []byte) string {
 		Logger  string `json:"logger_name"`
 		Message string `json:"message"`
 	}
-	if bytes.HasPrefix(line, []byte(`{"`)) && json.Unmarshal(line, &entry) == nil && entry.Logger != "" {
-		return entry.Logger + ": " + entry.Message
+	if !bytes.HasPrefix(line, []byte(`{"`)) || json.Unmarshal(line, &entry) != nil || entry.Logger == "" {
+		return string(line)
 	}
-	return string(line)
+
+	if !utf8.Valid(line) { // encoding/json has replaced the invalid bytes, which a value must not have
+		entry.Message = strings.ReplaceAll(entry.Message, string(utf8.RuneError), "\xff")
+	}
+	return entry.Logger + ": " + entry.Message
 }
 
 // A logLineStyle is the way in which a log writes operations: with or without a logger prefix. The first operation
@@ -154,6 +160,9 @@ func parseLogValue(d ednMap, text string) error {
 	r := &ednReader{br: bufio.NewReader(strings.NewReader(text)), line: 1}
 	v, err := r.readValue()
 	if needsValue := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {
+		if needsValue && !utf8.ValidString(text) {
+			return errors.New("text is not UTF-8: " + textfile.Remedy)
+		}
 		if needsValue {
 			return fmt.Errorf("%s of %q, which is not a value", d[":f"], abbreviate([]byte(text)))
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"brownout/internal/run"
+	"brownout/internal/textfile"
 	"brownout/scenarios"
 )
 
@@ -133,7 +134,7 @@ func looksLikeScenario(file string) (bool, error) {
 	if st, err := f.Stat(); err != nil || !st.Mode().IsRegular() {
 		return false, err
 	}
-	text, err := io.ReadAll(io.LimitReader(f, 1<<20))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), 1<<20))
 	standalone := versionLinePattern.Match(text) && scenarioLinePattern.Match(text)
 	return (standalone || extendsLinePattern.Match(text)) && !sweepLinePattern.Match(text), err
 }

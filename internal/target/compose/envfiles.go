@@ -1,6 +1,7 @@
 package compose
 
 import (
+	"cmp"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -66,9 +67,11 @@ func findEnvExample(path string) string {
 
 // resolveEnvironment reads the services' env files.
 func (p *project) resolveEnvironment() (err error) {
+	registerEnvFormat()
 	for _, name := range slices.Sorted(maps.Keys(p.Services)) {
 		files := p.Services[name].EnvFiles
 		for i, f := range files {
+			files[i].Format = cmp.Or(f.Format, envFormat)
 			other, ok := p.envFallback(f.Path, bool(f.Required))
 			switch {
 			case other != "":

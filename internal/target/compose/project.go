@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -19,6 +20,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"brownout/internal/plan"
+	"brownout/internal/textfile"
 )
 
 // maxFileBytes is the size limit of a compose file and of the files that it refers to.
@@ -101,7 +103,7 @@ func (p *project) load(dir string) bool {
 	logged := captureLog(func() {
 		var options *cli.ProjectOptions
 		options, err = cli.NewProjectOptions(paths, cli.WithEnv(env), cli.WithOsEnv, cli.WithEnvFiles(dotEnv...),
-			cli.WithDotEnv, cli.WithDefaultProfiles(p.spec.Profiles...), cli.WithoutEnvironmentResolution)
+			withDotEnv, cli.WithDefaultProfiles(p.spec.Profiles...), cli.WithoutEnvironmentResolution)
 		if err != nil {
 			return
 		}
@@ -157,6 +159,14 @@ func (p *project) parseSource(name string) {
 		p.addFieldError("file", "paths are relative to the scenario's directory", "%v", err)
 		return
 	}
+	text = textfile.Decode(text)
+	for i, line := range strings.Split(string(text), "\n") {
+		if !utf8.ValidString(line) { // As in Docker, a comment is no exception.
+			p.errors = append(p.errors, Problem{File: name, Line: i + 1, Col: 1, Msg: notUTF8, Hint: textfile.Remedy})
+			return
+		}
+	}
+
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		problem := newSyntaxProblem(name, err.Error())

@@ -3,7 +3,6 @@
 package yamldoc
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"brownout/internal/nearest"
+	"brownout/internal/textfile"
 )
 
 // Limits of a scenario file. The number of tokens is limited because the YAML library's run time is quadratic in it.
@@ -31,11 +31,9 @@ const (
 	maxAliasValues = 4000 // total number of values that the aliases of a file may expand to
 )
 
-// Normalize returns the text of a file with \n line ends and without a byte
-// order mark.
+// Normalize returns the text of a file with \n line ends.
 func Normalize(src []byte) string {
-	src = bytes.TrimPrefix(src, []byte("\ufeff"))
-	return strings.ReplaceAll(strings.ReplaceAll(string(src), "\r\n", "\n"), "\r", "\n")
+	return strings.ReplaceAll(strings.ReplaceAll(string(textfile.Decode(src)), "\r\n", "\n"), "\r", "\n")
 }
 
 // An Error reports invalid or unsupported YAML at a position.
@@ -60,6 +58,9 @@ func Parse(text string) (n *Node, err error) {
 	masked, unmask := maskReferences(text)
 	tokens := lexer.Tokenize(masked)
 	if err := validateTokens(tokens); err != nil {
+		return nil, err
+	}
+	if err := validateEncoding(text, tokens); err != nil {
 		return nil, err
 	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
@@ -93,15 +94,14 @@ func validateText(text string) error {
 	line := 1
 	col := 1
 	indenting := true
-	for i, r := range text {
+	for _, r := range text {
 		switch {
-		case r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd"):
-			return &Error{
-				At:  Position{line, col},
-				Msg: fmt.Sprintf("not a text file: byte 0x%02x is not UTF-8", text[i]),
-			}
 		case (r < ' ' && r != '\n' && r != '\t') || r == 0x7f:
-			return &Error{At: Position{line, col}, Msg: fmt.Sprintf("not a text file: control character 0x%02x", r)}
+			return &Error{
+				At:   Position{line, col},
+				Msg:  fmt.Sprintf("not a text file: control character 0x%02x", r),
+				Hint: textfile.Remedy,
+			}
 		case r == '\t' && indenting:
 			return &Error{At: Position{line, col}, Msg: "a tab in the indentation", Hint: "YAML indents with spaces"}
 		}
@@ -113,6 +113,25 @@ func validateText(text string) error {
 		}
 	}
 	return nil
+}
+
+// validateEncoding rejects a byte that is not UTF-8, unless it is in a comment. The lexer has replaced such bytes.
+func validateEncoding(text string, tokens token.Tokens) error {
+	damaged := slices.IndexFunc(tokens, func(t *token.Token) bool {
+		return t.Type != token.CommentType && strings.ContainsRune(t.Value, utf8.RuneError)
+	})
+	if damaged < 0 || utf8.ValidString(text) {
+		return nil
+	}
+
+	at := positionOf(tokens[damaged])
+	for i, line := range strings.Split(text, "\n") {
+		if i+1 >= at.Line && !utf8.ValidString(line) {
+			at = Position{i + 1, slices.Index([]rune(line), utf8.RuneError) + 1}
+			break
+		}
+	}
+	return &Error{At: at, Msg: "the text is not UTF-8", Hint: textfile.Remedy}
 }
 
 // validateTokens rejects input with too many tokens or too much nesting for the parser, and YAML tags and directives.
