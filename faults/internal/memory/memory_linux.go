@@ -255,13 +255,13 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 			err = errors.Join(err, p.Heal(context.WithoutCancel(ctx)))
 		}
 	}()
-	if err := p.startLoad(d); err != nil {
+	p.params = d
+	if err := p.startLoad(); err != nil {
 		return nil, err
 	}
 	adjustCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.cancel = cancel
-	p.params = d
-	p.wg.Go(func() { p.keepAdjustingLimits(adjustCtx) })
+	p.wg.Go(func() { p.keepAdjustingLimits(adjustCtx, site.Nodes) })
 	return p, nil
 }
 
@@ -285,10 +285,9 @@ func (b *Bench) startInNode(n *cluster.Node, load tenant.Load, file *os.File) (*
 	return tenant.StartLoadProcess(b.Bench, n.Group(), load, nil, file)
 }
 
-// startLoad starts a load process in each node's cgroup.
-func (p *pressureInjection) startLoad(d fault.Dose) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// startLoad starts a load process in each node's cgroup. The caller holds p.mu, or has not shared p yet.
+func (p *pressureInjection) startLoad() error {
+	d := p.params
 	size := 2 * int64(d.Float("limit_bytes"))
 	for _, n := range p.nodes {
 		file, err := tenant.NewScratchFile(p.b.Bench, n, size)
@@ -312,10 +311,8 @@ func (p *pressureInjection) startLoad(d fault.Dose) error {
 	return nil
 }
 
-// stopLoad kills the load processes and closes their files.
+// stopLoad kills the load processes and closes their files. The caller holds p.mu.
 func (p *pressureInjection) stopLoad() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	tenant.KillAll(p.loadProcesses)
 	for _, f := range p.files {
 		go f.Close() // closing the unlinked file drops its pages, which can take 60 ms
@@ -326,20 +323,18 @@ func (p *pressureInjection) stopLoad() {
 
 // keepAdjustingLimits keeps each node's limit at its unreclaimable usage plus the headroom, until ctx ends. It restarts
 // the load processes if one of them was killed.
-func (p *pressureInjection) keepAdjustingLimits(ctx context.Context) {
+func (p *pressureInjection) keepAdjustingLimits(ctx context.Context, nodes []string) {
 	for fault.Sleep(ctx, limitUpdateInterval) {
+		// The ledger has the current headroom, even during a Set. If the kernel refuses a limit, the previous one stays.
+		_ = p.b.requests.ApplyCurrentState(ctx, nodes)
+
 		p.mu.Lock()
-		d := p.params
-		ended := false
-		for _, t := range p.loadProcesses {
-			ended = ended || !t.Alive()
+		hasEnded := slices.ContainsFunc(p.loadProcesses, func(t *tenant.LoadProcess) bool { return !t.Alive() })
+		if hasEnded && ctx.Err() == nil {
+			p.stopLoad()
+			_ = p.startLoad() // on failure, the meter detects the missing pressure
 		}
 		p.mu.Unlock()
-		_ = p.limit.Set(ctx, d) // if the new limit is refused, the previous one stays active
-		if ended && ctx.Err() == nil {
-			p.stopLoad()
-			_ = p.startLoad(d) // on failure, the meter detects the missing pressure
-		}
 	}
 }
 
@@ -347,11 +342,12 @@ func (p *pressureInjection) Set(ctx context.Context, d fault.Dose) error {
 	if err := p.limit.Set(ctx, d); err != nil {
 		return err
 	}
-	p.stopLoad()
+
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.params = d
-	p.mu.Unlock()
-	return p.startLoad(d)
+	p.stopLoad()
+	return p.startLoad()
 }
 
 func (p *pressureInjection) Heal(ctx context.Context) error {
@@ -360,6 +356,9 @@ func (p *pressureInjection) Heal(ctx context.Context) error {
 	}
 	p.wg.Wait()
 	err := p.limit.Heal(ctx) // lift the limit first, because the load processes exit slowly under it
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.stopLoad()
 	return err
 }

@@ -1,6 +1,8 @@
 package memory
 
 import (
+	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,5 +49,42 @@ func TestActiveMemoryStallCannotBeChangedToAnUnsupportedDuration(t *testing.T) {
 	}
 	if got := p.Dose.Duration("length"); got != 2*memoryHighSleepTime {
 		t.Errorf("the length is %v after what was refused, want %v", got, 2*memoryHighSleepTime)
+	}
+}
+
+func TestAdjustingTheLimitNeverRestoresAnEarlierHeadroom(t *testing.T) {
+	const earlier, later = int64(16 << 20), int64(8 << 20)
+	nodes := []string{"n1"}
+	var applied []int64
+	b := &Bench{}
+	b.requests.Apply = func(_ context.Context, _ string, requests []memoryRequest) error {
+		for _, r := range requests {
+			if r.headroomBytes == later && !slices.Contains(applied, later) {
+				time.Sleep(3 * limitUpdateInterval) // the kernel reclaims pages, and an adjustment becomes due
+			}
+			applied = append(applied, r.headroomBytes)
+		}
+		return nil
+	}
+
+	p := &pressureInjection{b: b, params: fault.Dose{"limit_bytes": earlier}}
+	var err error
+	if p.limit, err = b.requests.Inject(t.Context(), nodes, p.params, headroomRequestOf); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	p.cancel = cancel
+	p.wg.Go(func() { p.keepAdjustingLimits(ctx, nodes) })
+
+	if err := p.Set(t.Context(), fault.Dose{"limit_bytes": later}); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(2 * limitUpdateInterval)
+	if err := p.Heal(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	if slices.Contains(applied[slices.Index(applied, later):], earlier) {
+		t.Errorf("applied the headrooms %v, want only %d after the change", applied, later)
 	}
 }
