@@ -56,11 +56,11 @@ func newBlindtestCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&opt.Faults, "cases", 120, "number of cases with injected faults")
-	f.IntVar(&opt.Causes, "causes", 60, "number of cases with other causes")
+	f.IntVar(&opt.Faults, "cases", 72, "number of cases with injected faults")
+	f.IntVar(&opt.Causes, "causes", 20, "number of cases with other causes")
 	f.StringSliceVar(&opt.Targets, "target", blindtest.DefaultTargets,
 		"targets to alternate between; postgresql is an exec target")
-	f.IntVar(&opt.MaxFaultsPerRun, "per-run", 8, "number of injected cases per cluster")
+	f.IntVar(&opt.MaxFaultsPerRun, "per-run", 1, "number of injected cases per cluster")
 	f.Float64Var(&opt.PairShare, "pairs", 0.1, "share of cases with two culprits at once")
 	f.Uint64Var(&opt.Seed, "seed", 0, "random seed (default: random)")
 	f.StringVar(&opt.outDir, "out", "out/blindtest", "directory of the runs")

@@ -41,12 +41,22 @@ var causeSetups = []causeSetup{
 		s.rate = 250
 		s.readPercent = 20
 		s.clients = 16
-		s.load = fmt.Sprintf("{at: 0s, for: 4s, keys: {hot: %d%%}}", d.interpolateInt(70, 99))
+		s.load = fmt.Sprintf("{at: 0s, for: %v, keys: {hot: %d%%}}", drawFaultLength(d.Rand), d.interpolateInt(70, 99))
 	}},
 	{Cause{Name: "larger values", Culprit: run.CulpritLargeValues}, nil, func(d paramSource, s *scenarioDraft) {
 		s.rate = 150
 		s.load = fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.interpolateInt(64, 512))
 	}},
+	{
+		Cause{Name: "tight heap", Culprit: run.CulpritGC},
+		[]string{kvserver, etcd, "nats"},
+		func(d paramSource, s *scenarioDraft) {
+			s.rate = 100
+			s.valueBytes = 64
+			s.env = fmt.Sprintf("{GOMEMLIMIT: %dMiB}", d.interpolateInt(48, 24))
+			s.load = fmt.Sprintf("{at: 0s, for: %v, value: 32KiB}", 6*time.Second+drawFaultLength(d.Rand)/4)
+		},
+	},
 	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, DefaultTargets, func(d paramSource, s *scenarioDraft) {
 		s.keyCount = d.interpolateInt(1500, 3000)
 		s.valueBytes = 32 << 10

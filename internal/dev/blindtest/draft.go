@@ -58,11 +58,12 @@ type scenarioDraft struct {
 	config             map[string]string
 	hasCache           bool
 	resources, network string
+	env                string
 
 	keyCount, valueBytes, readPercent int // number of keys, value size in bytes, and share of reads in percent
 	keyDistribution                   string
 	preload                           bool
-	rate, clients                     int
+	rate, clients                     int // the rate is 0 for a closed loop
 
 	warmup, baseline, recovery time.Duration
 	faults                     []string
@@ -95,13 +96,21 @@ func (s *scenarioDraft) toYAML() []byte {
 	if s.resources != "" {
 		line("  resources: %s", s.resources)
 	}
+	if s.env != "" {
+		line("  env: %s", s.env)
+	}
 	if s.network != "" {
 		line("network: %s", s.network)
 	}
 	line("workload:\n  keys: {count: %d, dist: %s, preload: %t}", s.keyCount,
 		cmp.Or(s.keyDistribution, "uniform"), s.preload)
 	line("  value: %dB\n  mix: {get: %d%%, put: %d%%}", s.valueBytes, s.readPercent, 100-s.readPercent)
-	line("  load: {rate: %d/s, clients: %d}\n  timeout: 2s", s.rate, s.clients)
+	if s.rate == 0 {
+		line("  load: {closed: true, clients: %d}", s.clients)
+	} else {
+		line("  load: {rate: %d/s, clients: %d}", s.rate, s.clients)
+	}
+	line("  timeout: 2s")
 	line("timeline:\n  warmup: %v\n  baseline: %v\n  recovery: %v", s.warmup, s.baseline, s.recovery)
 	if len(s.faults) > 0 {
 		line("  faults:\n    - %s", strings.Join(s.faults, "\n    - "))

@@ -98,7 +98,7 @@ var faultTemplates = []faultTemplate{
 		params: func(d paramSource) string { return "percent: " + d.percent(0.5, 20) },
 	},
 	{kind: "net.rate", culprits: networkCulprits, params: func(d paramSource) string {
-		return fmt.Sprintf("limit: %dkbit/s, queue: 128KiB", int(8*d.writeRate*d.interpolate(20, 1.2)/1000))
+		return fmt.Sprintf("limit: %dkbit/s, queue: 128KiB", max(16, int(8*d.writeRate*d.interpolate(20, 1.2)/1000)))
 	}},
 	{kind: "net.partition", culprits: networkCulprits, params: fixedParams("")},
 	{
@@ -165,7 +165,7 @@ var faultTemplates = []faultTemplate{
 	{kind: "process.pause", culprits: downstreamCulprits, onlyOn: "cache", params: periodicParams(5, 400)},
 	{kind: "process.kill", culprits: downCulprits, params: fixedParams("")},
 	{kind: "process.term", culprits: downCulprits, params: fixedParams("grace: 1s")},
-	{kind: "process.restart", culprits: downCulprits, params: fixedParams("down: 3s")},
+	{kind: "process.restart", culprits: downCulprits, params: fixedParams("down: 1500ms")},
 	{
 		kind: "process.crashloop", culprits: downCulprits,
 		params: func(d paramSource) string { return "every: " + d.millis(2000, 500) },

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/target"
 )
 
-// A GeneratedRun is one generated run of the blind test. It has either many faults in sequence, or one other cause of
+// A GeneratedRun is one generated run of the blind test. It has either a sequence of faults, or one other cause of
 // slowness.
 type GeneratedRun struct {
 	Target string
@@ -35,9 +35,50 @@ type Options struct {
 }
 
 const (
-	minSeverity = 0.35                    // severity from which most faults on a leader have client impact
+	minSeverity = 0.5                     // severity from which most faults on a leader have client impact
 	pairOffset  = 2300 * time.Millisecond // how long each fault of a pair is active without the other
 )
+
+// logUniform returns a random value between low and high, on a logarithmic scale.
+func logUniform(r *rand.Rand, low, high float64) float64 {
+	return paramSource{severity: r.Float64()}.interpolate(low, high)
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s*1000) * time.Millisecond }
+
+// drawFaultLength returns a length of 2 s to 2 min. About a quarter exceed 30 s, which bounds the time of a whole test.
+func drawFaultLength(r *rand.Rand) time.Duration {
+	return seconds(paramSource{severity: math.Pow(r.Float64(), 1.5)}.interpolate(2, 120))
+}
+
+func drawBaseline(r *rand.Rand) time.Duration { return seconds(logUniform(r, 1, 20)) }
+
+// drawRecovery returns the length of the last phase. A quarter of the runs end with their fault.
+func drawRecovery(r *rand.Rand) time.Duration {
+	if r.IntN(4) == 0 {
+		return 0
+	}
+	return seconds(logUniform(r, 1, 10))
+}
+
+// drawLoad gives s a closed loop of 1 to 16 clients, or a rate of 10 to 3000 requests a second. It returns the rate,
+// which it estimates for a closed loop.
+func drawLoad(r *rand.Rand, s *scenarioDraft) float64 {
+	maxRate := 3000.0
+	if s.target == postgres { // its clients are Python processes
+		maxRate = 600
+	}
+
+	if r.IntN(4) == 0 {
+		s.rate = 0
+		s.clients = int(logUniform(r, 1, 17))
+		s.valueBytes = min(s.valueBytes, 512)
+		return min(500*float64(s.clients), maxRate)
+	}
+	s.rate = int(logUniform(r, 10, maxRate))
+	s.valueBytes = min(s.valueBytes, (2<<20)/s.rate)
+	return float64(s.rate)
+}
 
 // Generate generates the runs of a blind test. Runs alternate between the targets, and the runs with other causes are
 // spread among the runs with faults, so every prefix is a fair sample. The same options give the same runs.
@@ -80,7 +121,8 @@ func newScenarioDraft(r *rand.Rand, name string) *scenarioDraft {
 		name: "blindtest", target: name, seed: r.Uint64() >> 12, nodes: 3, config: map[string]string{},
 		keyCount: 100 + r.IntN(900), keyDistribution: d.pick("uniform",
 			"zipf"), valueBytes: int(64 * math.Pow(64, r.Float64())),
-		readPercent: 20 + r.IntN(60), rate: int(100 * math.Pow(4, r.Float64())), clients: 64, warmup: 2 * time.Second,
+		readPercent: 20 + r.IntN(60), rate: int(100 * math.Pow(4, r.Float64())), clients: 64,
+		warmup: time.Duration(r.IntN(2)) * time.Second, baseline: drawBaseline(r), recovery: drawRecovery(r),
 	}
 	switch name {
 	case kvserver:
@@ -118,10 +160,9 @@ func targetSetups(targets []string) (out []targetSetup) {
 func generateCauseRun(r *rand.Rand, p targetSetup) GeneratedRun {
 	s := newScenarioDraft(r, p.target)
 	s.keyDistribution = "uniform"
-	s.warmup = time.Second
-	s.baseline = 5 * time.Second
-	if !p.SlowFromStart {
-		s.recovery = 3 * time.Second
+	if p.SlowFromStart {
+		s.baseline += 3 * time.Second
+		s.recovery = 0
 	}
 	p.apply(paramSource{Rand: r, severity: r.Float64()}, s)
 	return GeneratedRun{Target: p.target, Source: s.toYAML(), Cause: &p.Cause}
@@ -130,13 +171,12 @@ func generateCauseRun(r *rand.Rand, p targetSetup) GeneratedRun {
 func generateFaultRun(r *rand.Rand, b *shuffleBag[faultTemplate], name string, cases int, pairs float64) GeneratedRun {
 	s := newScenarioDraft(r, name)
 	t := GeneratedRun{Target: name}
-	s.baseline = 2 * turns.FaultFreeGap
-	s.recovery = turns.FaultFreeGap + 2*time.Second
+	rate := drawLoad(r, s)
 	s.hasCache = name == kvserver && r.IntN(2) == 0
 	switch { // on two CPUs, five nodes or a busy host leave little headroom
+	case rate > 500:
 	case name == kvserver && r.IntN(3) == 0:
 		s.nodes = 5
-		s.rate = s.rate / 2
 	case r.IntN(4) == 0:
 		t.Busy = float64(10+r.IntN(30)) / 100
 	}
@@ -154,14 +194,13 @@ func generateFaultRun(r *rand.Rand, b *shuffleBag[faultTemplate], name string, c
 				return fits(w) && canPair(w) && w.culprits[0] != drawn[0].culprits[0]
 			}))
 		}
-		at += time.Duration(r.IntN(1000)) * time.Millisecond
-		length := time.Duration(4000+r.IntN(1000)) * time.Millisecond
+		length := drawFaultLength(r) + time.Duration(len(drawn)-1)*pairOffset
 		var kinds []string
 		for j, w := range drawn {
 			at += time.Duration(j) * pairOffset
 			s.faults = append(s.faults,
 				fmt.Sprintf("{at: %dms, for: %dms, %s}", at.Milliseconds(), length.Milliseconds(),
-					generateFault(r, s, w)))
+					generateFault(r, s, w, rate)))
 			kinds = append(kinds, w.kind)
 		}
 		at = turns.NextFaultStart(at+length, kinds...)
@@ -176,13 +215,13 @@ func canPair(w faultTemplate) bool {
 }
 
 // generateFault returns the YAML for a random fault's kind, place and parameters. It prefers the leader, because a
-// quorum masks most faults of one follower.
-func generateFault(r *rand.Rand, s *scenarioDraft, w faultTemplate) string {
+// quorum masks most faults of one follower. rate is the number of requests a second.
+func generateFault(r *rand.Rand, s *scenarioDraft, w faultTemplate, rate float64) string {
 	d := paramSource{
 		r, minSeverity + (1-minSeverity)*r.Float64(),
-		float64((100-s.readPercent)*s.rate*(s.valueBytes+200)) / 100,
+		rate * float64((100-s.readPercent)*(s.valueBytes+200)) / 100,
 	}
-	role := d.pick("leader", "leader", "leader", "follower")
+	role := d.pick("leader", "leader", "leader", "leader", "follower")
 	k, _ := plan.LookupKind(w.kind)
 	var place string
 	switch {

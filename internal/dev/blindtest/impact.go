@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -18,11 +17,11 @@ type clientStats struct {
 	ops             []history.Op // sorted by the time at which they were due
 	baseline        [][2]int64
 	baselineMetrics []map[string]float64 // the metrics of each baseline interval
-	noiseFactors    map[string]float64   // the variation of each metric among the baseline intervals, as a factor
+	isClosedLoop    bool
 }
 
-func newClientStats(all []history.Op, baseline [][2]int64) *clientStats {
-	c := &clientStats{baseline: baseline, noiseFactors: map[string]float64{}}
+func newClientStats(all []history.Op, baseline [][2]int64, isClosedLoop bool) *clientStats {
+	c := &clientStats{baseline: baseline, isClosedLoop: isClosedLoop}
 	for _, o := range all {
 		if o.Phase == "" {
 			c.ops = append(c.ops, o)
@@ -31,15 +30,6 @@ func newClientStats(all []history.Op, baseline [][2]int64) *clientStats {
 	slices.SortStableFunc(c.ops, func(a, b history.Op) int { return cmp.Compare(a.Due, b.Due) })
 	for _, s := range baseline {
 		c.baselineMetrics = append(c.baselineMetrics, c.metrics(s[0], s[1]))
-	}
-	deviations := map[string][]float64{}
-	for i, s := range baseline {
-		for name, times := range c.degradationAt(c.baselineMetrics[i], s[0], i) {
-			deviations[name] = append(deviations[name], math.Abs(math.Log(times)))
-		}
-	}
-	for name, d := range deviations {
-		c.noiseFactors[name] = min(math.Exp(minSigmas*madToStdDev*stats.Median(d)), maxNoiseFactor)
 	}
 	return c
 }
@@ -74,7 +64,7 @@ func (c *clientStats) degradationAt(now map[string]float64, t int64, skip int) m
 }
 
 // metrics returns the latency quantiles and the throughput of the operations that were due in an interval. The
-// throughput is the share of these operations that succeeded in time.
+// throughput is the share of these operations that succeeded in time, or their rate in a closed loop.
 func (c *clientStats) metrics(start, end int64) map[string]float64 {
 	hists := map[string]*stats.Hist{readOp: {}, writeOp: {}}
 	due := 0
@@ -90,13 +80,14 @@ func (c *clientStats) metrics(start, end int64) map[string]float64 {
 	}
 	out := map[string]float64{}
 	for kind, h := range hists {
-		if h.N() < 20 {
-			continue
+		if h.N() >= 4 {
+			out["p50("+kind+")"] = float64(max(h.Quantile(0.5), 1))
+			out["p99("+kind+")"] = float64(max(h.Quantile(0.99), 1))
 		}
-		out["p50("+kind+")"] = float64(max(h.Quantile(0.5), 1))
-		out["p99("+kind+")"] = float64(max(h.Quantile(0.99), 1))
 	}
-	if due > 0 {
+	if c.isClosedLoop {
+		out["throughput"] = float64(max(ok, 1)) / float64(end-start)
+	} else if due > 0 {
 		out["throughput"] = float64(max(ok, 1)) / float64(due)
 	}
 	return out
@@ -123,6 +114,10 @@ func degradation(now map[string]float64, before []map[string]float64) map[string
 	return out
 }
 
+// minImpactFactors holds how many times worse a statistic must be to count as client impact. A baseline may be too short
+// to show how much it varies, so the factors are fixed above a healthy cluster's variation.
+var minImpactFactors = map[string]float64{"p50": 2, "p99": 4, "throughput": 1.5}
+
 // measureImpact measures the client impact in an interval by comparing it with the nearby baseline intervals.
 func (c *clientStats) measureImpact(start, end int64) ClientImpact {
 	e := ClientImpact{Lost: map[string]float64{}}
@@ -137,13 +132,11 @@ func (c *clientStats) measureImpact(start, end int64) ClientImpact {
 	for _, name := range slices.Sorted(maps.Keys(times)) {
 		e.Measured = true
 		factor := times[name]
-		limit := max(minImpactFactor, c.noiseFactors[name])
-		if name == "throughput" {
-			limit = max(1/(2-minImpactFactor), c.noiseFactors[name]) // 30 % less throughput
-		} else {
+		statistic, _, _ := strings.Cut(name, "(")
+		if statistic != "throughput" {
 			e.MaxLatencyFactor = max(e.MaxLatencyFactor, factor)
 		}
-		if factor >= limit && factor > e.Factor {
+		if factor >= minImpactFactors[statistic] && factor > e.Factor {
 			e.Felt = true
 			e.What = name
 			e.Factor = factor
@@ -153,8 +146,7 @@ func (c *clientStats) measureImpact(start, end int64) ClientImpact {
 }
 
 // hasStall reports whether an interval has a second whose mean latency exceeds [stallFactor] times that of a typical
-// baseline second. Unlike measureImpact, it needs no neighbouring intervals. It also ignores the variation among
-// baseline intervals, which a stall itself would inflate.
+// baseline second. Unlike measureImpact, it needs no neighbouring intervals.
 func (c *clientStats) hasStall(start, end int64) bool {
 	var baselineMeans []float64
 	for _, s := range c.baseline {
@@ -190,13 +182,11 @@ type CauseCase struct {
 }
 
 // newCauseCase returns the case to score for a cause, or nil if its client impact is too small to distinguish from
-// noise. A short run has too few baseline intervals to estimate the noise, so the limits are fixed at several times a
-// healthy cluster's latency.
+// noise. Without a baseline, the limits are several times a healthy cluster's latency.
 func (c *clientStats) newCauseCase(cause Cause, start, end int64) *CauseCase {
 	if !cause.SlowFromStart {
 		e := c.measureImpact(start, end)
-		if !e.Felt || (strings.HasPrefix(e.What, "p50") && e.Factor < 2) ||
-			(strings.HasPrefix(e.What, "p99") && e.Factor < 4) {
+		if !e.Felt {
 			return nil
 		}
 		return &CauseCase{cause, start, end, fmt.Sprintf("%s %.1f times worse", e.What, e.Factor)}

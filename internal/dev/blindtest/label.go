@@ -67,12 +67,11 @@ type GroundTruth struct {
 	Target string
 	Nodes  int
 	// set if the run's slowdown has a cause other than an injected fault, and affected the clients
-	Cause        *CauseCase
-	Cases        []Case
-	FaultFree    []FaultFreeInterval
-	NoiseFactors map[string]float64 // variation of each metric over the fault-free intervals, as a factor
-	Exclusions   []string           // the faults that are excluded from scoring, each with the reason
-	Busy         int                // number of intervals that are excluded from scoring because the host was busy
+	Cause      *CauseCase
+	Cases      []Case
+	FaultFree  []FaultFreeInterval
+	Exclusions []string // the faults that are excluded from scoring, each with the reason
+	Busy       int      // number of intervals that are excluded from scoring because the host was busy
 }
 
 const (
@@ -80,15 +79,9 @@ const (
 	faultFreeIntervalNanos = int64(turns.BaselineDuration)
 	recoveryMargin         = 2 * secondNanos     // how long a fault may still affect clients after it has healed
 	minImpactInterval      = 3 * secondNanos / 2 // shortest interval in which client impact can be measured
-	minImpactFactor        = 1.3                 // smallest factor of degradation that counts as client impact
-	// number of baseline standard deviations that a change must exceed to count as client impact
-	minSigmas = 3
-	// factor of degradation that always counts as impact, however noisy the baseline is
-	maxNoiseFactor = 10
 	// a second whose mean latency is this many times the typical value counts as a stall
 	stallFactor        = 5
-	numNearbyIntervals = 3      // number of baseline intervals on each side that an interval is compared with
-	madToStdDev        = 1.4826 // converts a median absolute deviation to a standard deviation
+	numNearbyIntervals = 3 // number of baseline intervals on each side that an interval is compared with
 	readOp             = "get"
 	writeOp            = "put"
 )
@@ -129,8 +122,7 @@ func ReadGroundTruth(fsys fs.FS, dir string) (GroundTruth, error) {
 	default:
 		truths, l.Exclusions = injectedFaults(&p, events)
 	}
-	c := newClientStats(ops, faultFreeIntervals(truths, baselineStart, end))
-	l.NoiseFactors = c.noiseFactors
+	c := newClientStats(ops, faultFreeIntervals(truths, baselineStart, end), p.Load.Closed)
 	if cause.Name != "" {
 		l.Cause = c.newCauseCase(cause, truths[0].Start, cmp.Or(phaseStart(p.Phases, "recovery"), end))
 		if l.Cause == nil {
@@ -304,7 +296,8 @@ func leaderLookup(events []run.Event) func(int64) string {
 }
 
 // faultFreeIntervals divides the fault-free time between start and end into intervals of faultFreeIntervalNanos. It
-// fits as many as possible before each fault, counting back from the fault's start.
+// fits as many as possible before each fault, counting back from the fault's start. A period that is too short for one
+// is an interval by itself.
 func faultFreeIntervals(truths []InjectedFault, start, end int64) (out [][2]int64) {
 	free := start
 	cut := func(until int64) {
@@ -312,6 +305,9 @@ func faultFreeIntervals(truths []InjectedFault, start, end int64) (out [][2]int6
 		for until-faultFreeIntervalNanos >= free {
 			some = append(some, [2]int64{until - faultFreeIntervalNanos, until})
 			until -= faultFreeIntervalNanos
+		}
+		if some == nil && until-free >= secondNanos/2 {
+			some = append(some, [2]int64{free, until})
 		}
 		slices.Reverse(some)
 		out = append(out, some...)

@@ -38,8 +38,8 @@ func TestClientImpactIsDetectedOnlyAboveBaselineNoise(t *testing.T) {
 	}{
 		{"no slowdown", func(int64, history.Kind) float64 { return 1 }, ""},
 		{"10 percent slower", func(due int64, _ history.Kind) float64 { return 1 + 0.1*float64(btoi(fault(due))) }, ""},
-		{"writes take twice as long", func(due int64, kind history.Kind) float64 {
-			return 1 + float64(btoi(fault(due) && kind == history.Put))
+		{"writes take three times as long", func(due int64, kind history.Kind) float64 {
+			return 1 + 2*float64(btoi(fault(due) && kind == history.Put))
 		}, "p50(put)"},
 		{"a few reads are much slower", func(due int64, kind history.Kind) float64 {
 			return 1 + 30*float64(btoi(fault(due) && kind == history.Get && due/4e6%25 == 0))
@@ -51,7 +51,7 @@ func TestClientImpactIsDetectedOnlyAboveBaselineNoise(t *testing.T) {
 	} {
 		calm := faultFreeIntervals([]InjectedFault{{Start: 40 * secondNanos, End: 45 * secondNanos}}, 4*secondNanos,
 			60*secondNanos)
-		got := newClientStats(generateOps(tt.slower), calm).measureImpact(40*secondNanos, 45*secondNanos)
+		got := newClientStats(generateOps(tt.slower), calm, false).measureImpact(40*secondNanos, 45*secondNanos)
 		if !got.Measured || got.Felt != (tt.want != "") || (tt.want != "" && got.What != tt.want) {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
 		}
@@ -62,7 +62,7 @@ func TestLatencySpikeIsDetectedWithOnlyOneFaultFreePeriod(t *testing.T) {
 	for factor, want := range map[float64]bool{1: false, 3: false, 100: true} {
 		c := newClientStats(generateOps(func(due int64, _ history.Kind) float64 {
 			return 1 + (factor-1)*float64(btoi(due >= 3*secondNanos && due < 3*secondNanos+secondNanos/2))
-		}), [][2]int64{{2 * secondNanos, 6 * secondNanos}})
+		}), [][2]int64{{2 * secondNanos, 6 * secondNanos}}, false)
 		if got := c.hasStall(2*secondNanos, 6*secondNanos); got != want {
 			t.Errorf("half a second at %v times the latency: stalled is %v", factor, got)
 		}
@@ -71,7 +71,7 @@ func TestLatencySpikeIsDetectedWithOnlyOneFaultFreePeriod(t *testing.T) {
 
 func TestBaselineIntervalsExcludeFaultsAndTheirRecovery(t *testing.T) {
 	got := faultFreeIntervals([]InjectedFault{{Start: 14 * secondNanos, End: 19 * secondNanos}, {Start: 16 * secondNanos, End: 21 * secondNanos}, {Start: 26 * secondNanos, End: 30 * secondNanos}}, 4*secondNanos, 41*secondNanos)
-	want := [][2]int64{{6 * secondNanos, 10 * secondNanos}, {10 * secondNanos, 14 * secondNanos}, {33 * secondNanos, 37 * secondNanos}, {37 * secondNanos, 41 * secondNanos}}
+	want := [][2]int64{{6 * secondNanos, 10 * secondNanos}, {10 * secondNanos, 14 * secondNanos}, {23 * secondNanos, 26 * secondNanos}, {33 * secondNanos, 37 * secondNanos}, {37 * secondNanos, 41 * secondNanos}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -83,7 +83,7 @@ func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 	}
 	truths := []InjectedFault{{Culprit: "disk", Start: 40 * secondNanos, End: 45 * secondNanos}, {Culprit: "cpu", Start: 42 * secondNanos, End: 47 * secondNanos}}
 	cases := groupIntoCases("", truths,
-		newClientStats(generateOps(slower), faultFreeIntervals(truths, 4*secondNanos, 60*secondNanos)))
+		newClientStats(generateOps(slower), faultFreeIntervals(truths, 4*secondNanos, 60*secondNanos), false))
 	if len(cases) != 1 || !cases[0].Impact.Felt || !cases[0].Faults[0].Impact.Felt || cases[0].Faults[1].Impact.Felt ||
 		!cases[0].Faults[1].Impact.Measured {
 		t.Errorf("%+v; want one case in which only the first fault is felt", cases)

@@ -115,11 +115,7 @@ func PrintFaultIntensities(out io.Writer, all []GroundTruth) {
 			disturbed += btoi(c.Impact.Felt)
 		}
 		fmt.Fprintf(out, "%s: %d cases, %d clean intervals (%d with other client impact), %d excluded "+
-			"(host busy); spread", l.Dir, len(l.Cases), len(l.FaultFree), disturbed, l.Busy)
-		for _, name := range slices.Sorted(maps.Keys(l.NoiseFactors)) {
-			fmt.Fprintf(out, " %s %.2fx", name, l.NoiseFactors[name])
-		}
-		fmt.Fprintln(out)
+			"(host busy)\n", l.Dir, len(l.Cases), len(l.FaultFree), disturbed, l.Busy)
 		for _, why := range l.Exclusions {
 			fmt.Fprintf(out, "    excluded: %s\n", why)
 		}
