@@ -21,10 +21,16 @@ func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 	if os.Getenv(childEnv) != "" {
 		debug.SetGCPercent(-1) // No collection is due.
 		procs := runtime.GOMAXPROCS(0)
+		gcCPUBefore, begun := runtimeMetrics().GCCPUNS, time.Now()
 		for range 2 {
 			if took, err := causeGCPause(requested); err != nil || took < requested {
 				t.Errorf("stopped for %v, %v; want %v or more", took, err, requested)
 			}
+		}
+
+		gcCPU := time.Duration(runtimeMetrics().GCCPUNS - gcCPUBefore)
+		if unpaused := time.Since(begun) - 2*requested; gcCPU > unpaused*time.Duration(max(procs, 2)) {
+			t.Errorf("GC CPU time %v, although the world ran for only %v", gcCPU, unpaused)
 		}
 
 		var stats runtime.MemStats

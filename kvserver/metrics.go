@@ -119,7 +119,7 @@ type Runtime struct {
 	GCPauses     RuntimeH `json:"gc_pauses"`     // stop-the-world pauses for GC
 	OtherPauses  RuntimeH `json:"other_pauses"`  // other stop-the-world pauses
 	SchedLatency RuntimeH `json:"sched_latency"` // time from runnable to running
-	GCCPUNS      int64    `json:"gc_cpu_ns"`
+	GCCPUNS      int64    `json:"gc_cpu_ns"`    // without the pauses
 	GCAssistNS   int64    `json:"gc_assist_ns"` // part of the GC's CPU time spent in mutator assists
 	AllocBytes   uint64   `json:"alloc_bytes"`  // cumulative heap allocations
 	Runnable     uint64   `json:"runnable"`     // goroutines that wait for a CPU
@@ -212,7 +212,7 @@ func runtimeMetrics() Runtime {
 		"/sched/pauses/total/other:seconds", "/sched/latencies:seconds", "/cpu/classes/gc/total:cpu-seconds",
 		"/gc/heap/live:bytes",
 		"/gc/scan/heap:bytes", "/gc/gogc:percent", "/cpu/classes/gc/mark/assist:cpu-seconds", "/gc/heap/allocs:bytes",
-		"/sched/goroutines/runnable:goroutines",
+		"/sched/goroutines/runnable:goroutines", "/cpu/classes/gc/pause:cpu-seconds",
 	}
 	samples := make([]metrics.Sample, len(names))
 	for i, n := range names {
@@ -237,10 +237,11 @@ func runtimeMetrics() Runtime {
 		}
 		return summarizeRuntimeHistogram(samples[i].Value.Float64Histogram())
 	}
+	gcCPU := seconds(8) - seconds(15) // the runtime's total counts a pause as if it used every CPU
 	return Runtime{
 		Procs:      runtime.GOMAXPROCS(0),
 		Goroutines: count(0), HeapBytes: count(1), TotalBytes: count(2), GCCycles: count(3), MutexWaitNS: seconds(4),
-		GCPauses: spread(5), OtherPauses: spread(6), SchedLatency: spread(7), GCCPUNS: seconds(8), LiveBytes: count(9),
+		GCPauses: spread(5), OtherPauses: spread(6), SchedLatency: spread(7), GCCPUNS: gcCPU, LiveBytes: count(9),
 		ScanBytes: count(10),
 		GOGC:      count(11), GCAssistNS: seconds(12), AllocBytes: count(13), Runnable: count(14),
 	}
