@@ -119,10 +119,10 @@ type Runtime struct {
 	GCPauses     RuntimeH `json:"gc_pauses"`     // stop-the-world pauses for GC
 	OtherPauses  RuntimeH `json:"other_pauses"`  // other stop-the-world pauses
 	SchedLatency RuntimeH `json:"sched_latency"` // time from runnable to running
-	GCCPUNS      int64    `json:"gc_cpu_ns"`    // without the pauses
-	GCAssistNS   int64    `json:"gc_assist_ns"` // part of the GC's CPU time spent in mutator assists
-	AllocBytes   uint64   `json:"alloc_bytes"`  // cumulative heap allocations
-	Runnable     uint64   `json:"runnable"`     // goroutines that wait for a CPU
+	GCCPUNS      int64    `json:"gc_cpu_ns"`     // without the pauses
+	GCAssistNS   int64    `json:"gc_assist_ns"`  // part of the GC's CPU time spent in mutator assists
+	AllocBytes   uint64   `json:"alloc_bytes"`   // cumulative heap allocations
+	Runnable     uint64   `json:"runnable"`      // goroutines that wait for a CPU
 	GOGC         uint64   `json:"gogc"`
 }
 

@@ -56,9 +56,16 @@ type nodeBreakdown struct {
 	role         string
 	requestShare float64       // fraction of the requests that cannot complete without this node
 	allowedCPUs  float64       // number of CPUs that the node may use
+	gcCPUShare   float64       // fraction of the node's CPU time that garbage collection used
 	runQueueWait float64       // total run-queue wait, in thread-seconds per second
 	measurements []measurement // one measurement for each entry of stateMeters, in the same order
 }
+
+// maxHealthyGCShare is the largest fraction of a node's CPU time that a collector uses if the heap has headroom.
+const maxHealthyGCShare = 1.0 / 3
+
+// isGCHeavy reports whether the collector used too much of the node's CPU time. n may be nil.
+func (n *nodeBreakdown) isGCHeavy() bool { return n != nil && n.gcCPUShare > maxHealthyGCShare }
 
 // minRequestRate is a floor on the request rate, in requests per ns. At lower rates, a node's idle work would be
 // attributed to the few requests.
@@ -87,6 +94,7 @@ func (o *Observations) measureBreakdown(s run.Span) *timeBreakdown {
 		}
 
 		n.allowedCPUs, _ = w.series("sched.cpus").mean(s.Start, s.End)
+		n.gcCPUShare = safeDiv(readGCCPU(w).threadTime, w.cpuUsage().threadTime)
 		queue, _ := w.runQueueWait()
 		n.runQueueWait = queue.threadTime
 		for i := range stateMeters {
@@ -183,7 +191,13 @@ func (a *timeBreakdown) withLeader(leader string) *timeBreakdown {
 }
 
 // fitsInLatency reports whether requests took long enough to have included a wait of ns.
-func (p *period) fitsInLatency(ns float64) bool { return ns <= 1.5*p.latency }
+func (p *period) fitsInLatency(ns float64) bool { return ns <= 1.5*p.latency || p.mostlyTimedOut() }
+
+// mostlyTimedOut reports whether most requests failed after a long wait. Their latency is then only a lower bound.
+func (p *period) mostlyTimedOut() bool {
+	main := p.classes[btoi(p.classes[1].count > 0)]
+	return main.failedShare > 0.5 && main.serviceTime > failureLatency
+}
 
 // readRequests sets the period's latencies and request rates.
 func (p *period) readRequests() {

@@ -34,7 +34,7 @@ func nodeLoads(now, before *clusterTraffic) map[string]server {
 		was := before.node(name)
 		s := server{now: sumRequests(n.served, anyRequest), before: sumRequests(was.served, anyRequest)}
 		s.requestRateRatio = safeDiv(s.now.count/n.tracedNS, safeDiv(s.before.count, was.tracedNS))
-		s.gcHeavy = 3*max(n.gcThreadShare(), safeDiv(n.profile.gcCPUs, n.profile.cpus)) > 1
+		s.gcHeavy = max(n.gcThreadShare(), safeDiv(n.profile.gcCPUs, n.profile.cpus)) > maxHealthyGCShare
 		s.fsyncSlowed = was.profile.fsyncLatency > 0 && n.profile.fsyncLatency > growthThreshold*was.profile.fsyncLatency
 		s.syncsInTurn = takesTurnsToSync(n, was)
 		s.hasGILWaits = slices.ContainsFunc(s.now.parts, func(p run.RequestPart) bool { return p.Queue == run.QueueGIL })

@@ -29,7 +29,7 @@ func (o *Observations) findBaselines(slow []run.Span, episodes []*row) []run.Spa
 	if baselines := usableFrom(o.start, active); splitIntoWindows(baselines, minStatsWindow) != nil {
 		return baselines
 	}
-	return usableFrom(o.ops[0].due, nil)
+	return usableFrom(o.loadStart(), nil)
 }
 
 // idlePeriods returns the long pauses between requests, as when a test waits. They cannot serve as a baseline.

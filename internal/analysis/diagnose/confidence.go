@@ -31,7 +31,8 @@ func (f *finding) isAmbiguous(r *row) bool {
 		return r.isIndirect && !r.loadsHost
 	}
 	_, hasFunction := f.functions[r.cause()]
-	mayBeHost := r.isShared || r.state == run.Runnable || r.ns < driftFactor*f.usualLatency()
+	isFewDiskStalls := r.state == run.InDisk && r.isInTail() && f.Length() < 2*mergeGap // a shared disk has those
+	mayBeHost := r.isShared || isFewDiskStalls || r.state == run.Runnable || r.ns < driftFactor*f.usualLatency()
 	mayBeGCOrCodec := r.state == run.OnCPU && !hasFunction
 	if !r.standsOut || r.isIndirect || mayBeHost || mayBeGCOrCodec {
 		return true

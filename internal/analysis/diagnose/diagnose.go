@@ -8,8 +8,9 @@
 // ([callGraphWalk]) only fill the table's rows, and package causes only annotates them. The answer is the rows that
 // alone would be a slowdown. Without a baseline, as for an [Inspection], it is the rows that exceed a fixed limit.
 //
-// slowdowns.go finds the slow periods. meter_rows.go and traced_rows.go fill the table of table.go, and effects.go says
-// which row can account for which. To change a rule, score recorded runs with make blindtest AGAIN="DIR…".
+// usual.go finds the usual latency, and slowdowns.go the slow periods. meter_rows.go and traced_rows.go fill the table
+// of table.go, and effects.go says which row can account for which. To change a rule, score recorded runs with
+// make blindtest AGAIN="DIR…".
 package diagnose
 
 import (
@@ -127,7 +128,9 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 		}
 		f := o.analyzePeriod(s, baseline)
 		o.completeTable(f)
-		certain := rowsWhere(f.table.rows, func(r *row) bool { return r.isCause && (r.trigger != nil || r.isExact) })
+		certain := rowsWhere(f.table.rows, func(r *row) bool {
+			return r.isCause && (r.trigger != nil || r.isExact || !slices.Contains(hostStates, r.state))
+		})
 		if 2*f.table.share(certain...) > 1 {
 			out = append(out, f)
 		}

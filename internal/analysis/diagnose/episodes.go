@@ -15,8 +15,9 @@ const scanWindow = int64(500e6)
 // Such a period is worth a look even if the clients' latencies do not point to it. The usual waits come from the time
 // outside the spans in slow.
 func (o *Observations) findEpisodes(slow []run.Span) (episodes []*row) {
+	opening := run.Span{Start: o.loadStart(), End: o.loadStart() + shortestOpening}
 	var windows, usual []*timeBreakdown
-	for _, s := range splitIntoWindows(o.keptSpans(), scanWindow) {
+	for _, s := range splitIntoWindows(spansFrom(opening.End+baselineMargin, o.keptSpans()), scanWindow) {
 		a := o.measureBreakdown(s)
 		windows = append(windows, a)
 		if !slices.ContainsFunc(slow, s.Touches) {
@@ -28,6 +29,7 @@ func (o *Observations) findEpisodes(slow []run.Span) (episodes []*row) {
 	}
 
 	base := typicalBreakdown(usual, usual[0].leader, typicalQuantile)
+	base.limitToOpening(o.measureBreakdown(opening))
 	counts := map[*row]int{}
 	for _, a := range windows {
 		for _, r := range a.addedWaits(base.withLeader(a.leader)) {
@@ -55,6 +57,20 @@ func (o *Observations) findEpisodes(slow []run.Span) (episodes []*row) {
 	return rowsWhere(episodes, func(e *row) bool {
 		return counts[e] > minStalls || e.state == run.NotRunning || e.state == run.Exited
 	})
+}
+
+// limitToOpening replaces each typical measurement that was far lower at the start of the load. An episode has then
+// filled most of the run.
+func (a *timeBreakdown) limitToOpening(opening *timeBreakdown) {
+	opening = opening.withLeader(a.leader)
+	for name, node := range a.nodes {
+		for i, typical := range node.measurements {
+			first := opening.measurementAt(name, i)
+			if first.known && isNoticeable(typical.wait-quietFactor*first.wait, quietFactor*first.wait) {
+				node.measurements[i] = first
+			}
+		}
+	}
 }
 
 // mayBeHostNoise reports whether a host's varying speed alone can raise a wait for seconds.

@@ -369,3 +369,17 @@ func TestLinkSymptomsThatAreLeftOverFromAnExitAreNotBlamedOnTheNetwork(t *testin
 		assertEqual(t, name+": lost segments", readBlackholed(p).wait > 0, wantBlamed)
 	}
 }
+
+func TestLeadersLinksAreBlamedIfRequestsTimeOutBeforeTheRoundTrip(t *testing.T) {
+	const timeout, roundTrip = 2e9, 7e9
+	p := linkedPeriod(nil, statsByLink{{"n1", "n2"}: {baseRTT: roundTrip}})
+	p.observed.leaders = run.Leadership{{Node: "n1"}}
+	p.latency = timeout
+	p.classes[1] = classTimes{count: 10, latency: timeout, serviceTime: timeout, failedShare: 1}
+	assertEqual(t, "wait", readPeerRTT(nodePeriod{p, "n1"}).wait, roundTrip)
+
+	a := clusterBreakdown(timeout, nil)
+	a.classes = p.classes
+	rows := []*row{newRow(run.OnLink, "n1", roundTrip/1e6), newRow(run.InDisk, "n2", 20)}
+	assertEqual(t, "rows", formatRows(a.fit(rows, timeout, 1e6)), "network 2e+03")
+}

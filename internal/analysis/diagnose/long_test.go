@@ -56,6 +56,7 @@ func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 	}
 	for name, want := range map[string][]run.Span{
 		"none": nil, "repeated": repeated, "most of the run": {{Start: 12e9, End: length - 20e9}},
+		"all but its first second": {{Start: 1e9, End: length}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

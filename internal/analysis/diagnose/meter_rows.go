@@ -181,7 +181,7 @@ func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
 		estimate[r], r.ns = r.ns, 0
 		isServing := a.nodes[r.node].requestShare > 0
 		hitsFew := slices.Contains(stalls, r.state) || r.isInTail() || r.loadsHost
-		fits := r.ownNS*a.nodes[r.node].requestShare <= reachOfSameTime*added
+		fits := r.ownNS*a.nodes[r.node].requestShare <= reachOfSameTime*added || a.mostlyTimedOut()
 		switch {
 		case !r.standsOut, r.state == run.OnCPU && !isServing:
 			ordinary = append(ordinary, r)

@@ -281,9 +281,15 @@ func readFileIO(w nodePeriod) measurement {
 	}.withWaitPerRequest(w)
 }
 
+// readGCCPU measures the collector's CPU time. Go's runtime counts wall-clock time, also while the kernel does not run
+// the collector, so the node's CPU usage is an upper bound.
 func readGCCPU(w nodePeriod) measurement {
-	return w.withCPUUtilization(firstKnown(w.readStall("runtime.gc_cpu_ns"), w.readStall("sched.gc_run_ns"),
-		w.readStacks("on.gc", stallWait)))
+	r := firstKnown(w.readStall("runtime.gc_cpu_ns"), w.readStall("sched.gc_run_ns"), w.readStacks("on.gc", stallWait))
+	if used := w.cpuUsage(); used.known {
+		r.value = min(r.value, used.threadTime)
+		r.threadTime = r.value
+	}
+	return w.withCPUUtilization(r)
 }
 
 func readCodecCalls(w nodePeriod) measurement {

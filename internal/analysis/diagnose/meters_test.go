@@ -73,6 +73,11 @@ func TestDelayPerResourceIsEstimatedFromMostPreciseAvailableMetric(t *testing.T)
 			measurement{known: true, value: 3e6, threadTime: 0.3, utilization: 0.5, wait: 3e6},
 		},
 		{
+			"GC: the runtime's estimate exceeds the node's CPU time", readGCCPU,
+			metricRates{"cgroup.cpu_ns": 1e8, "runtime.gc_cpu_ns": 4e8},
+			measurement{known: true, value: 0.1, threadTime: 0.1, utilization: 0.4, wait: 8e6},
+		},
+		{
 			"CPU: a queue behind the node's own threads implies high utilization", readOtherCPU,
 			metricRates{"cgroup.cpu_ns": 5e8, "kernel.runnable_ns": 3e9, "kernel.behind_own_ns": 3e9},
 			measurement{known: true, value: 5e6, threadTime: 0.5, utilization: 0.75, wait: 5e6},

@@ -166,6 +166,9 @@ func (o *Observations) withoutCaches() *Observations {
 	return &view
 }
 
+// loadStart returns the start of the observed load, including its warm-up. o must have an operation.
+func (o *Observations) loadStart() int64 { return min(o.start, o.ops[0].due) }
+
 // recent returns the span that is searched for slowdowns.
 func (o *Observations) recent() run.Span {
 	return run.Span{Start: min(max(o.start, o.recentStart), o.end), End: o.end}

@@ -129,15 +129,15 @@ func (p nodePeriod) readSampledThreads(name string) measurement {
 
 // readStacks reads the thread time in one kind of stack. Stacks are recorded once a second.
 func (p nodePeriod) readStacks(kind string, wait func(busy float64) float64) measurement {
-	v := p.series(kind).valuesIn(p.Start-scanWindow, p.End+scanWindow)
-	if len(v) == 0 {
+	busy, seconds := p.series(kind).meanOfSeconds(p.Span)
+	if seconds == 0 {
 		return measurement{}
 	}
 	perSecond := threadPollsPerSecond
 	if strings.HasPrefix(kind, "on.") {
 		perSecond = p.observed.nodes[p.node].stacksPerSecond()
 	}
-	return measurementFromSamples(sumOf(v)/float64(len(v)), float64(len(v)*perSecond), wait)
+	return measurementFromSamples(busy, max(seconds, 1)*float64(perSecond), wait)
 }
 
 // measurementFromSamples returns the measurement for a mean of n random samples. Its wait is based on a lower

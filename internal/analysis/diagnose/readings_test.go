@@ -101,11 +101,18 @@ func TestRequestDuringOutageIsAssumedToWaitHalfItsDuration(t *testing.T) {
 
 // The lower bound of a mean of n samples is mean - 2·√(mean/n).
 func TestDelayEstimatedFromThreadSamplesUsesLowerConfidenceBound(t *testing.T) {
-	w := nodeWithConstantMetrics(metricRates{"threads.in_file": 0.9, "off.lock": 0.5, "on.lock": 0.4})
+	w := nodeWithConstantMetrics(metricRates{"threads.in_file": 0.9})
 	same := func(busy float64) float64 { return busy }
 	assertEqual(t, "10 thread states", w.readSampledThreads("threads.in_file"), sampledMeasurement(0.9, 0.3, 7.5e6))
-	assertEqual(t, "50 waiting stacks", w.readStacks("off.lock", same), sampledMeasurement(0.5, 0.3, 0.3))
-	assertEqual(t, "490 running stacks", w.readStacks("on.lock", same), sampledMeasurement(0.4, 0.4-4.0/70, 0.4-4.0/70))
+
+	tenSeconds := nodeWithConstantMetrics(nil)
+	tenSeconds.Span = secs(0.5, 10.5)
+	for kind, busy := range map[string]float64{"off.lock": 0.5, "on.lock": 0.4} {
+		tenSeconds.observed.nodes["n1"][kind] = seriesEvery(1e9, slices.Repeat([]float64{busy}, 11)...)
+	}
+	assertEqual(t, "50 waiting stacks", tenSeconds.readStacks("off.lock", same), sampledMeasurement(0.5, 0.3, 0.3))
+	assertEqual(t, "490 running stacks", tenSeconds.readStacks("on.lock", same),
+		sampledMeasurement(0.4, 0.4-4.0/70, 0.4-4.0/70))
 	assertEqual(t, "no thread states", w.readSampledThreads("threads.in_fsync"), measurement{})
 	assertEqual(t, "no stacks", w.readStacks("on.gc", same), measurement{})
 }
@@ -140,4 +147,9 @@ func TestRequestsQueueBehindRareSlowFsyncs(t *testing.T) {
 		assertEqual(t, "length", got.length, length)
 		assertEqual(t, "wait", got.wait, 2e6+0.2*length/2)
 	}
+}
+
+func TestStackSampleCountsAsMuchAsItOverlapsThePeriod(t *testing.T) {
+	busy, seconds := seriesEvery(1e9, 0, 0, 1).meanOfSeconds(secs(0.75, 1.75))
+	assertEqual(t, "mean and seconds", [2]float64{busy, seconds}, [2]float64{0.25, 1})
 }

@@ -164,6 +164,9 @@ func (l *LiveBuffer) retireOldData() {
 		slow = append(slow, f.Span)
 	}
 	kept := joinSpans(append(o.keptBaselines, subtractSpans(retired, slow)...), 0)
+	if totalLength(kept) < minStatsWindow && o.recentStart == 0 { // the warm-up is the only baseline
+		kept = subtractSpans(run.Span{Start: o.loadStart(), End: retired.End}, slow)
+	}
 	for totalLength(kept) > maxKeptBaseline {
 		kept[0].Start += totalLength(kept) - maxKeptBaseline
 		if kept[0].Length() <= 0 {

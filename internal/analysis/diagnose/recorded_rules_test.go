@@ -59,7 +59,7 @@ func TestEachSpecialRuleDecidesARecordedRun(t *testing.T) {
 		// A mild slowdown may be the host's.
 		"mild-slow-fsyncs": "disk on n1 0.6",
 		// A cause on the host is uncertain, and is no episode of a node.
-		"busy-host-disk": "disk on the host 0.6 | disk on n1 0.6; throttling on n1 0.6",
+		"busy-host-disk": "disk on the host 0.6 | disk on the host 0.6; throttling on n1 0.6",
 		// A few late requests are no slowdown.
 		"distant-follower": "network on n1, link to n2 0.9; hidden",
 		// The wait for a free client belongs to what kept the clients busy.

@@ -233,6 +233,25 @@ func (s *series) mean(from, to int64) (float64, bool) {
 	return sumOf(v) / float64(len(v)), true
 }
 
+// meanOfSeconds returns the mean of a gauge whose samples each describe the second around them, and the seconds that
+// they cover. Each sample counts as much as it overlaps the span, so that a short baseline does not get the values of
+// the slowdown after it. s may be nil.
+func (s *series) meanOfSeconds(within run.Span) (mean, seconds float64) {
+	if s == nil {
+		return 0, 0
+	}
+
+	const halfSecond = int64(500e6)
+	sum := 0.0
+	first := sort.Search(len(s.times), func(i int) bool { return s.times[i] > within.Start-halfSecond })
+	for i := first; i < len(s.times) && s.times[i] < within.End+halfSecond; i++ {
+		weight := float64(within.Overlap(run.Span{Start: s.times[i], End: s.times[i]}.Widen(halfSecond))) / 1e9
+		sum += weight * s.values[i]
+		seconds += weight
+	}
+	return safeDiv(sum, seconds), seconds
+}
+
 func sumOf(v []float64) (sum float64) {
 	for _, x := range v {
 		sum += x

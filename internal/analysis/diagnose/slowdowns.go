@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // What counts as a slowdown. Times are in ns.
@@ -39,19 +38,22 @@ func noticeableRise(usual float64) float64 {
 // slowPeriods returns the slowdowns that the clients' latencies show for any kind of request, in time order. blips
 // are the stalls that are too short and too rare to be slowdowns by themselves.
 func (o *Observations) slowPeriods() (slow, blips []run.Span) {
+	load := run.Span{Start: o.loadStart(), End: o.end + 1}
 	byKind := map[int64][]packedOp{}
-	for _, op := range o.opsDue(run.Span{Start: o.start, End: o.end + 1}) {
+	for _, op := range o.opsDue(load) {
 		byKind[op.kindIndex()] = append(byKind[op.kindIndex()], op)
 	}
 
 	var late []stall
 	var unbroken []run.Span
 	for _, ops := range byKind {
-		limits := measureLimits(ops)
+		limits := measureLimits(newLoadProfile(ops, load))
 		isBrokenEndpoint := limits.slow == 0 && len(byKind) > 1 && ops[0].hasFlag(flagToolRequest)
 		if isBrokenEndpoint {
 			continue
 		}
+
+		ops = slices.DeleteFunc(ops, func(op packedOp) bool { return op.due < o.start }) // the warm-up is no slowdown
 		many, nearlyAll := limits.sustainedPeriods(ops)
 		slow, unbroken = append(slow, many...), append(unbroken, nearlyAll...)
 		late = append(late, limits.lateRequests(ops)...)
@@ -68,55 +70,20 @@ type latencyLimits struct {
 	failedShare          float64 // the fraction of the requests that fail in a usual second
 }
 
-// measureLimits derives the limits from the usual seconds among ops. At a low rate, a "second" is as long as it takes
-// to collect enough requests to show their tail.
-func measureLimits(ops []packedOp) latencyLimits {
-	var medians, quartiles, tails, failures []float64
-	var block []int64
-	from, minBlock := 0, min(max(len(ops)/12, minMedianOps), 100)
-	for i, op := range ops {
-		if op.hasFlag(flagOK) {
-			block = append(block, op.latency())
-		}
-		isFull := len(block) >= minBlock && op.due-ops[from].due >= minStatsWindow
-		isOnlyBlock := i == len(ops)-1 && medians == nil && len(block) > 0
-		if !isFull && !isOnlyBlock {
-			continue
-		}
-
-		slices.Sort(block)
-		medians = append(medians, float64(block[len(block)/2]))
-		quartiles = append(quartiles, float64(block[len(block)*3/4]))
-		tails = append(tails, float64(block[len(block)*99/100]))
-		failures = append(failures, 1-float64(len(block))/float64(i+1-from))
-		block, from = block[:0], i+1
-	}
-
-	if medians == nil {
+// measureLimits derives the limits from the usual latency. They are 0 if no request succeeded.
+func measureLimits(p loadProfile) latencyLimits {
+	if p.seconds == nil {
 		return latencyLimits{}
 	}
 
-	median, tail := usualValue(medians), usualValue(tails)
-	slow := max(median+noticeableRise(median), usualValue(quartiles))
+	median, tail := p.usualLatency(0.5), p.usualLatency(0.99)
+	slow := max(median+noticeableRise(median), p.usualLatency(0.75))
 	return latencyLimits{
-		slow: slow, verySlow: max(lateFactor*slow, tail), failedShare: usualValue(failures),
-		late: max(lateFactor*tail, min(hostStallFactor*tail, tail+hostStall), tail+minLateness),
+		slow:        slow,
+		verySlow:    max(lateFactor*slow, tail),
+		late:        max(lateFactor*tail, min(hostStallFactor*tail, tail+hostStall), tail+minLateness),
+		failedShare: p.usualFailedShare(),
 	}
-}
-
-// typicalQuantile is the quantile that is taken as a typical value. It is below the median, because a fault may be
-// active for most of a run.
-const typicalQuantile = 0.3
-
-// usualValue returns the typical value among those of consecutive seconds. If a run was slow for nearly all of its
-// time, its best seconds decide.
-func usualValue(values []float64) float64 {
-	usual := stats.UpperQuantile(values, typicalQuantile)
-	n := min(1+len(values)/8, 3)
-	for i := 0; i+n <= len(values); i++ {
-		usual = min(usual, 2*slices.Max(values[i:i+n]))
-	}
-	return usual
 }
 
 // lateRequests returns a stall for each request that was late, or failed among unusually many that did.

@@ -97,6 +97,7 @@ func TestSlowPeriodsComeFromTheClientsLatenciesAlone(t *testing.T) {
 		{"four times a usual tail of 5 ms", 5e6, stallsAt(15e6, 8, 9, 10), "", ""},
 		{"25 ms above a usual tail of 20 ms", 20e6, stallsAt(25e6+1, 8, 9, 10), "8.0-10.1", ""},
 		{"twice a usual tail of 50 ms", 50e6, stallsAt(50e6, 8, 9, 10), "", ""},
+		{"a tail that is just long enough", 1e6, stallsAt(11e6, 8, 8.8, 9.5), "8.0-9.6", ""},
 		{"two stalls", 1e6, stallsAt(11e6, 8, 10), "", "8.0-10.1"},
 		{"three stalls within a second", 1e6, stallsAt(11e6, 8, 8.5, 9), "", "8.0-9.1"},
 		{"long stalls that are far apart", 1e6, stallsAt(200e6, 6, 10, 14), "6.0-14.1", ""},

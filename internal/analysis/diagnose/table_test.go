@@ -77,6 +77,7 @@ func TestConfidenceFollowsTheShareAndTheKindOfEvidence(t *testing.T) {
 		"a little less":           {newRow(run.InDisk, "n1", 59), confidencePossible},
 		"a quarter":               {newRow(run.InDisk, "n1", 25), confidencePossible},
 		"mostly unattributed":     {newRow(run.InDisk, "n1", 24), confidenceDoubtful},
+		"a few stalls of a disk":  {newRow(run.InDisk, "n1", 90, func(r *row) { r.tailNS = r.ownNS }), confidencePossible},
 		"a guess":                 {newRow(run.OnLocks, "n1", 90, asIndirect), confidencePossible},
 		"within its variation":    {newRow(run.InDisk, "n1", 90, asOrdinary), confidencePossible},
 		"no function":             {newRow(run.OnCPU, "n1", 90), confidencePossible},

@@ -92,7 +92,7 @@ func (o *Observations) isSlowdown(all stall, count int) bool {
 
 	isOutage := all.lateness >= outageLateness && (all.requests > 1 || len(ops) < minMedianOps)
 	matters := float64(all.requests) >= minTailShare*float64(len(ops)) || all.total >= minShare*latency
-	return isOutage || (count >= minStalls && all.Length() >= mergeGap && matters)
+	return isOutage || (count >= minStalls && all.Length() >= minSlowdownLength && matters)
 }
 
 // withoutStrays drops the weak and isolated stalls at both ends of a chain, so that a host's noise does not prolong it.

@@ -93,6 +93,8 @@ func (f *finding) isDueTo(r *row, trigger *causes.Trigger) bool {
 		return false
 	case r.state == run.InDisk && len(r.signals) > 0:
 		return f.isDiskCostDueTo(r.signals[0], trigger)
+	case r.state == run.InGC && trigger.Culprit == run.CulpritLargeValues && f.now.nodes[r.node].isGCHeavy():
+		return false // with enough headroom, the collector's work grows only as much as the program's
 	case trigger.AddsWork:
 		return r.node == trigger.Node || !r.isAtCallee
 	case f.before == nil:

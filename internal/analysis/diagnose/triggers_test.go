@@ -32,3 +32,16 @@ func TestFailoverGoesToTheGCPauseThatStoppedTheLeader(t *testing.T) {
 		assertEqual(t, name+": the election has a row", len(f.table.rows) > 1, tt.wantGCTime != outage)
 	}
 }
+
+func TestLargerValuesAccountOnlyForAHealthyCollector(t *testing.T) {
+	for gcShare, want := range map[float64]string{0.3: run.CulpritLargeValues, 0.4: run.CulpritGC} {
+		gc := &row{delaySite: delaySite{state: run.InGC, node: "n1"}, ns: 4e6, isCause: true}
+		f := &finding{table: table{rows: []*row{gc}, total: gc.ns}}
+		f.now = &timeBreakdown{nodes: map[string]*nodeBreakdown{"n1": {gcCPUShare: gcShare}}}
+		largeValues := &causes.Trigger{States: []run.State{run.InGC}, Coverage: 1, AddsWork: true}
+		largeValues.Culprit = run.CulpritLargeValues
+
+		f.annotate([]*causes.Trigger{largeValues})
+		assertEqual(t, "cause with "+formatPercent(gcShare)+" of the CPU time in GC", gc.culprit(), want)
+	}
+}
