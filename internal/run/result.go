@@ -716,6 +716,17 @@ type SlowTime struct {
 	Method   Method     `json:"method,omitempty"`
 	// Table divides the time that the slowdown added to a request. Suspects are its rows that have a culprit.
 	Table []Row `json:"table,omitempty"`
+	// Added is the time that the slowdown added to the mean request, in ns. A failed request counts as 100 ms or more.
+	Added float64 `json:"added_ns,omitempty"`
+}
+
+// CostDuring returns how much the slowdown cost the clients in the spans, as the added time times the overlap. It ranks
+// slowdowns: a short outage outweighs a long drift, which outweighs a slowdown without client impact.
+func (t SlowTime) CostDuring(spans ...Span) (cost float64) {
+	for _, s := range spans {
+		cost += max(t.Added, 1) * float64(s.Overlap(Span{Start: t.Start, End: t.End}))
+	}
+	return cost
 }
 
 // Felt is one measure of client impact: a client-side metric before and during a slowdown.

@@ -10,7 +10,8 @@ import (
 
 // explainFinding returns the report of one slowdown: its table, the causes in it, and a summary.
 func (o *Observations) explainFinding(f *finding) run.SlowTime {
-	t := run.SlowTime{Start: f.Start, End: f.End, Felt: f.impact, Method: run.MethodNodeMetrics}
+	t := f.slowTime()
+	t.Felt, t.Method = f.impact, run.MethodNodeMetrics
 	if f.hidden != nil {
 		s := o.describeCause(f, []*row{f.hidden})
 		s.Confidence = confidenceLikely

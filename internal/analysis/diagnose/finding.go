@@ -188,18 +188,14 @@ func (f *finding) isMostlyTraced(rows []*row) bool {
 	return 2*traced > f.table.share(rows...) || (traced > 0 && !rows[0].hasMeter())
 }
 
-// severity ranks slowdowns by their factor and duration. It is negative if there was no client impact.
-func (f *finding) severity() float64 {
-	if f.hidden != nil {
-		return -1 / float64(f.Length()+1)
+// slowTime returns the period of f, and the time that it added to the mean request.
+func (f *finding) slowTime() run.SlowTime {
+	t := run.SlowTime{Start: f.Start, End: f.End}
+	if f.hidden == nil {
+		t.Added = math.Round(f.table.total)
 	}
-
-	factor := 1.0
-	if f.before != nil && len(f.impact) > 0 {
-		factor = max(factor, degradationFactor(strongestImpact(f.impact)))
-	}
-	if f.failing {
-		factor = max(factor, 100)
-	}
-	return math.Log(factor) * float64(f.Length())
+	return t
 }
+
+// severity ranks slowdowns by what they cost the clients.
+func (f *finding) severity() float64 { return f.slowTime().CostDuring(f.Span) }

@@ -24,7 +24,7 @@ func (e *evaluation) evalDiagnosis() {
 		all, _ := e.source.Phase("run")
 		spans = []run.Span{all}
 	}
-	t, ok := findMostOverlappingSlowdown(e.source.Diagnosis.Slow, spans)
+	t, ok := findMainSlowdown(e.source.Diagnosis.Slow, spans)
 	if !ok {
 		if b := e.source.Diagnosis.Bottleneck; b != nil && b.NoBaseline && e.expr.Culprit != "none" {
 			periodText += ", or no baseline to show it; the bottleneck is " + b.Text
@@ -53,7 +53,7 @@ func (e *evaluation) evalDiagnosis() {
 
 // wasActiveDuring reports whether a suspect overlaps spans. One slowdown can have causes that follow each other.
 func wasActiveDuring(s run.Suspect, spans []run.Span) bool {
-	_, overlaps := findMostOverlappingSlowdown([]run.SlowTime{{Start: s.Onset, End: s.End}}, spans)
+	_, overlaps := findMainSlowdown([]run.SlowTime{{Start: s.Onset, End: s.End}}, spans)
 	return overlaps || s.End == 0
 }
 
@@ -66,18 +66,17 @@ func formatSuspect(s run.Suspect) string {
 	return name
 }
 
-// findMostOverlappingSlowdown returns the period of slowdown that overlaps spans the most. The overlap must exceed half
-// of that period or a quarter of spans, so that the end of an earlier slowdown does not count.
-func findMostOverlappingSlowdown(slow []run.SlowTime, spans []run.Span) (best run.SlowTime, ok bool) {
-	maxOverlap := int64(0)
+// findMainSlowdown returns the slowdown that cost the clients the most during spans. Its overlap must exceed half of
+// its length or a quarter of spans, so that the end of an earlier slowdown does not count.
+func findMainSlowdown(slow []run.SlowTime, spans []run.Span) (best run.SlowTime, ok bool) {
 	for _, t := range slow {
 		overlap := int64(0)
 		for _, s := range spans {
 			overlap += max(0, min(s.End, t.End)-max(s.Start, t.Start))
 		}
-		if overlap > maxOverlap && (2*overlap > t.End-t.Start || 4*overlap > metric.TotalLength(spans)) {
+		isDuring := 2*overlap > t.End-t.Start || 4*overlap > metric.TotalLength(spans)
+		if isDuring && t.CostDuring(spans...) > best.CostDuring(spans...) {
 			best = t
-			maxOverlap = overlap
 			ok = true
 		}
 	}

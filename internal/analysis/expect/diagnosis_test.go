@@ -86,7 +86,7 @@ func TestSlowdownThatOverlapsTheExpectationsPeriodMostIsChosen(t *testing.T) {
 		{"the longer of two comes last", []run.SlowTime{{Start: 101, End: 105}, {Start: 131, End: 139}}, 131},
 		{"two of the same length", []run.SlowTime{{Start: 101, End: 105}, {Start: 131, End: 135}}, 101},
 	} {
-		if got, ok := findMostOverlappingSlowdown(tt.slow, period); got.Start != tt.want || ok != (tt.want != 0) {
+		if got, ok := findMainSlowdown(tt.slow, period); got.Start != tt.want || ok != (tt.want != 0) {
 			t.Errorf("%s: got the slowdown at %d, found %t; want %d", tt.name, got.Start, ok, tt.want)
 		}
 	}
@@ -98,5 +98,14 @@ func TestSuspectCountsOnlyForThePeriodInWhichItWasActive(t *testing.T) {
 		if got := wasActiveDuring(run.Suspect{Onset: active.Start, End: active.End}, fault); got != want {
 			t.Errorf("%v: got %v", active, got)
 		}
+	}
+}
+
+func TestShortOutageOutweighsALongDriftDuringTheSameFault(t *testing.T) {
+	outage := run.SlowTime{Start: 10 * sec, End: 11 * sec, Added: 500e6}
+	drift := run.SlowTime{Start: 20 * sec, End: 60 * sec, Added: 1e6}
+	got, _ := findMainSlowdown([]run.SlowTime{drift, outage}, []run.Span{{Start: 10 * sec, End: 70 * sec}})
+	if got.Start != outage.Start {
+		t.Errorf("chose the slowdown from %d, want the outage", got.Start)
 	}
 }

@@ -1,6 +1,7 @@
 package blindtest
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -247,15 +248,11 @@ func (f InjectedFault) matches(s run.Suspect) bool {
 	return f.acceptsCulprit(s.Culprit) && (f.Nodes == nil || slices.Contains(f.Nodes, s.Node))
 }
 
-// slowdownsOverlapping returns the diagnosed slowdowns that overlap an interval, with the largest overlap first.
-func slowdownsOverlapping(d run.Diagnosis, start, end int64) (out []run.SlowTime) {
-	overlap := func(t run.SlowTime) int64 { return min(t.End, end) - max(t.Start, start) }
-	for _, t := range d.Slow {
-		if overlap(t) > 0 {
-			out = append(out, t)
-		}
-	}
-	slices.SortStableFunc(out, func(a, b run.SlowTime) int { return int(overlap(b)/1000 - overlap(a)/1000) })
+// slowdownsOverlapping returns the diagnosed slowdowns that overlap an interval, the most costly first.
+func slowdownsOverlapping(d run.Diagnosis, start, end int64) []run.SlowTime {
+	cost := func(t run.SlowTime) float64 { return t.CostDuring(run.Span{Start: start, End: end}) }
+	out := slices.DeleteFunc(slices.Clone(d.Slow), func(t run.SlowTime) bool { return cost(t) == 0 })
+	slices.SortStableFunc(out, func(a, b run.SlowTime) int { return cmp.Compare(cost(b), cost(a)) })
 	return out
 }
 
