@@ -29,7 +29,8 @@ func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.Audi
 		}
 	}
 	a := workload.AuditSpec{Replicated: p.Target.Nodes > 1}
-	a.ReadBeforeEveryWrite = a.Replicated && !hasLeader && (durable || linearizable) && !expectsMetrics
+	a.Leaderless = a.Replicated && !hasLeader
+	a.ReadBeforeEveryWrite = a.Leaderless && (durable || linearizable) && !expectsMetrics
 	a.ClaimsLeaderReads = linearizable || testbed.ClaimsLeaderReadsByDefault(p, g)
 	if g == nil || cmp.Or(p.Load.Kind, catalog.Default) != catalog.Default {
 		return a
@@ -107,6 +108,7 @@ func (d *lossDetector) noticeFor(e run.Event, isFailover bool) (workload.AuditNo
 	case run.NodeReady:
 		_, wasDown := d.activeDisruptions["node "+e.Node]
 		notice.Loss = d.replicated && wasDown // other replicas served the reads while this node was down
+		notice.Returned = e.Node
 		delete(d.activeDisruptions, "node "+e.Node)
 	case run.LeaderChanged:
 		d.failedOver = d.failedOver || isFailover

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 // first write after a crash or a failover. Without that read, the write would hide the loss of the key's earlier value.
 type AuditSpec struct {
 	Replicated bool `json:"replicated,omitempty"` // the store can fail over
+	Leaderless bool `json:"leaderless,omitempty"` // it is replicated, but its nodes report no leader
 	// ReadBeforeEveryWrite makes the load read the key before every write, starting with the first [AuditNotice] of a
 	// possible loss. It is meant for stores whose failovers cannot be observed.
 	ReadBeforeEveryWrite bool `json:"every_write,omitempty"`
@@ -45,6 +47,7 @@ type AuditNotice struct {
 	At       time.Duration `json:"at_ns"`              // on the run's clock
 	Failover bool          `json:"failover,omitempty"` // a node has just begun to lead
 	Exited   string        `json:"exited,omitempty"`   // the node whose process has just ended
+	Returned string        `json:"returned,omitempty"` // the node that is ready again after an exit
 	// ReplicaOutage is set while a node of a replicated store is down or cut off.
 	ReplicaOutage bool `json:"replica_outage,omitempty"`
 	// Impaired lists the nodes that an active fault may pause, starve or cut off.
@@ -75,7 +78,8 @@ const (
 
 // A lossAudit tracks which keys must be read before their next write, so that the write cannot hide the loss of an
 // earlier value. That read is called an audit read. Time is divided into epochs: a new epoch starts whenever the store
-// may have lost writes, and each key needs one audit read per epoch.
+// may have lost writes, and each key needs one audit read per epoch. audit_substitutes.go keeps these reads out of the
+// timings.
 //
 // Invariant: a key's entry in auditedEpochs equals the current epoch only if the key needs no audit read in it. Either
 // a read that began in this epoch has completed or was given up, or the key had no value before this epoch. The entry
@@ -83,13 +87,16 @@ const (
 type lossAudit struct {
 	AuditSpec
 	writesToLeader bool            // each client sends all writes to one leader
+	followers      []string        // the nodes that only follow until they acknowledge a write; nil if unknown
+	writesWait     bool            // every write waits for its audit read, and none gets a substitute
 	versions       *versionTracker // nil unless the store's reads may be stale
+	sample         *keySample      // nil if every key is audited
+	substitutes    substituteKeys
 	epoch          atomic.Uint32
 	// auditedEpochs holds the epoch of each key's latest audit read, indexed by key number. It is empty if the workload
 	// has no audit reads.
 	auditedEpochs []atomic.Uint32
 	readCount     atomic.Int64
-	lastOpFailed  atomic.Bool // the latest operation did not succeed
 	slots         []auditSlot // indexed by client slot; only the goroutine that has the client uses its entry
 
 	mu            sync.Mutex
@@ -123,9 +130,20 @@ func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
 		writesToLeader: len(s.Endpoints) > 1 && s.Shards <= 1 &&
 			(s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
 	}
+	a.writesWait = s.Unpaced || a.ReadBeforeEveryWrite
+	a.substitutes.hasWanted = make(chan struct{}, 1)
 	a.epoch.Store(firstEpoch)
+
 	if final != nil && final("").Kind == history.Get && !s.Load.NoExtraReads {
 		a.auditedEpochs = make([]atomic.Uint32, max(s.Load.Keys, 0))
+	}
+	if !a.writesWait {
+		a.sample = newKeySample(len(a.auditedEpochs))
+	}
+	if !a.writesWait && a.writesToLeader && !a.Leaderless && s.Replicas == nil {
+		for _, e := range s.Endpoints {
+			a.followers = append(a.followers, e.Node)
+		}
 	}
 	if a.StaleReads {
 		a.versions = &versionTracker{keys: map[string]*keyVersions{}}
@@ -155,13 +173,20 @@ func (a *lossAudit) handleNotice(n AuditNotice) {
 	defer a.mu.Unlock()
 	a.faulty = n.Faulty
 	a.lastNotice = time.Now()
-	if n.Loss {
+	if n.Loss && !a.isFollower(cmp.Or(n.Exited, n.Returned)) {
 		a.nextEpoch()
 	}
 }
 
+// isFollower reports whether another node has acknowledged all writes of this epoch. What a follower loses stays
+// invisible until it leads, and that starts an epoch. The caller must hold a.mu.
+func (a *lossAudit) isFollower(node string) bool {
+	return slices.Contains(a.followers, node) && len(a.ackedNodes) > 0 && !a.ackedNodes[node]
+}
+
 // nextEpoch starts a new epoch. The caller must hold a.mu.
 func (a *lossAudit) nextEpoch() {
+	a.sample.beginEpoch(a.epoch.Load() + 1)
 	a.epoch.Add(1)
 	a.epochStart = time.Now()
 	clear(a.ackedNodes)
@@ -174,14 +199,19 @@ func (a *lossAudit) recentlyFaulty() bool {
 	return a.faulty || time.Since(a.lastNotice) < failoverWindow
 }
 
-// needsRead reports whether an operation must wait for an audit read of its key.
+// needsRead reports whether an operation must not be sent before an audit read of its key.
 func (a *lossAudit) needsRead(kind history.Kind, key string) bool {
 	epoch := a.epoch.Load()
-	if epoch == firstEpoch || kind.IsRead() {
+	keepsEvidence := kind.IsRead() || (kind == history.Append && !a.writesWait)
+	if epoch == firstEpoch || keepsEvidence {
 		return false
 	}
+
 	s := a.auditedEpoch(key)
-	return s != nil && s.Load() != 0 && (s.Load() < epoch || a.ReadBeforeEveryWrite)
+	if s == nil || s.Load() == 0 {
+		return false
+	}
+	return a.ReadBeforeEveryWrite || (s.Load() < epoch && a.sample.includes(keyNumber(key), s.Load()))
 }
 
 // mayNeedRead reports whether an operation may have to wait for an audit read of its key. Unlike needsRead, it is also
@@ -193,8 +223,18 @@ func (a *lossAudit) mayNeedRead(slot int, row plan.Row) bool {
 
 // noteWrite records that a write of key was sent in the given epoch and may have taken effect.
 func (a *lossAudit) noteWrite(key string, epoch uint32) {
-	if s := a.auditedEpoch(key); s != nil && (s.Load() == 0 || s.Load() > epoch) {
+	s := a.auditedEpoch(key)
+	if s == nil {
+		return
+	}
+
+	if s.Load() == 0 || s.Load() > epoch {
 		s.Store(epoch)
+	}
+	if a.sample != nil {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.sample.noteWrite(keyNumber(key), epoch, a.epoch.Load())
 	}
 }
 
@@ -229,7 +269,6 @@ func (a *lossAudit) leaveNode(s *auditSlot, minEpochAge time.Duration) {
 // noteOutcome updates the audit with the outcome of a scheduled operation.
 func (a *lossAudit) noteOutcome(at *attempt, op *history.Op) {
 	ok := op.Outcome == history.OK
-	a.lastOpFailed.Store(!ok)
 	a.versions.noteOutcome(op)
 	s := &a.slots[at.slot]
 	s.nodeChanged = a.writesToLeader && s.writeNode != "" && s.writeNode != op.Node

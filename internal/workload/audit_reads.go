@@ -2,7 +2,6 @@ package workload
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -10,9 +9,9 @@ import (
 	"brownout/internal/history"
 )
 
-// send passes an attempt to its client and waits for the reply. If a write could hide the loss of its key's value, send
-// first reads the key (an audit read). A successful audit read does not use up the write's timeout, but the attempt
-// takes at most two timeouts in total.
+// send passes an attempt to its client and waits for the reply. If a write could hide the loss of its key's value, and
+// has got no substitute, send first reads the key (an audit read). A successful audit read does not use up the write's
+// timeout, but the attempt takes at most two timeouts in total.
 func (c *caller) send(a *attempt) {
 	if a.req.Kind.IsRead() {
 		c.end(a, c.doWithTimeout(c.clients[a.slot], a.call, a.req))
@@ -83,21 +82,21 @@ func (c *caller) auditKey(a *attempt, until time.Duration) (history.Reply, bool)
 }
 
 // readBeforeWrite reads a key just before it is written (an audit read). It uses the write's own client, which is idle
-// meanwhile and reaches the node that will get the write. If the read must bypass a proxy, it uses the reader pool
-// instead.
+// meanwhile and reaches the node that will get the write.
 func (l *load) readBeforeWrite(slot int, key string, until time.Duration) history.Reply {
-	if l.bypassProxy {
-		r := <-l.readers.idle
-		defer func() { l.readers.idle <- r }()
-		return l.readKey(r, key, until)
-	}
 	r := &l.audit.slots[slot].reader
 	r.Client = l.clients[slot]
 	return l.readKey(r, key, until)
 }
 
-// readKey sends an audit read, and records it. A read that may be stale proves no loss, and the key is read again.
+// readKey sends an audit read, and records it. If the read must bypass a proxy, a reader of the pool replaces r. A read
+// that may be stale proves no loss, and the key is read again.
 func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply {
+	if l.bypassProxy {
+		r = <-l.readers
+		defer func() { l.readers <- r }()
+	}
+
 	epoch := l.audit.epoch.Load()
 	req := l.workload.FinalRead(key)
 	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
@@ -108,92 +107,23 @@ func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply
 	op.Due = op.Call
 	op.Return = int64(l.clock.Now())
 	l.applyReply(&op, req, &rep, new(string))
-	l.audit.lastOpFailed.Store(op.Outcome != history.OK)
 	if l.audit.StaleReads {
 		op.Data = "" // Drop the reply's payload, because a replica's revision may be old even if the value is current.
 	}
 
 	if op.Outcome == history.OK && l.audit.versions.isCurrent(&op) {
-		l.audit.auditedEpoch(key).Store(epoch)
+		if isFirst := l.audit.auditedEpoch(key).Swap(epoch) < epoch; isFirst && !l.audit.writesWait {
+			l.audit.substitutes.add(key, l.leaders.shardOf(key), epoch)
+		}
 		l.recordRead(&r.untimedLog, &op, history.AuditIDBase, true)
 		return rep
+	}
+	if op.Outcome != history.OK {
+		l.audit.substitutes.forget(l.leaders.shardOf(key))
 	}
 
 	op.Phase = history.Background
 	goesWhereLoadReads := !l.bypassProxy && l.spec.Load.HasGets()
 	l.recordRead(&r.untimedLog, &op, history.LeaderReadIDBase, l.audit.ClaimsLeaderReads && goesWhereLoadReads)
 	return rep
-}
-
-// Bounds on the number of planned operations that a [readAhead] scans.
-const (
-	minReadAhead = 16
-	maxReadAhead = 1024
-)
-
-// A readAhead wraps the [driver] of an open loop. It sends audit reads for the keys of upcoming writes through the
-// reader pool, so that these writes need not wait when they are due.
-type readAhead struct {
-	driver
-	load        *load
-	spawn       func(func()) // starts a goroutine that the load waits for
-	plannedOps  []plannedOp  // operations taken from the driver that are not due yet
-	scannedOps  int          // the number of entries of plannedOps that have been scanned in this epoch
-	epoch       uint32
-	startedKeys map[string]bool // the keys in plannedOps whose audit read was started in this epoch
-}
-
-// next returns the next planned operation, starting with those that were already taken from the driver.
-func (r *readAhead) next() plannedOp {
-	if len(r.plannedOps) == 0 {
-		return r.driver.next()
-	}
-	it := r.plannedOps[0]
-	r.plannedOps = r.plannedOps[1:]
-	r.scannedOps = max(r.scannedOps-1, 0)
-	delete(r.startedKeys, it.row.Key)
-	return it
-}
-
-// peek returns the operation that [readAhead.next] will return after skipped others.
-func (r *readAhead) peek(skipped int) plannedOp {
-	for len(r.plannedOps) <= skipped {
-		r.plannedOps = append(r.plannedOps, r.driver.next())
-	}
-	return r.plannedOps[skipped]
-}
-
-// startReads starts audit reads for the keys of at most n upcoming writes. It starts no reads while operations are
-// failing, so that it adds no load during an outage.
-func (r *readAhead) startReads(ctx context.Context, n int) {
-	l := r.load
-	epoch := l.audit.epoch.Load()
-	if epoch == firstEpoch || l.audit.ReadBeforeEveryWrite || l.audit.lastOpFailed.Load() || l.spec.Load.Turns != nil {
-		return
-	}
-	if epoch != r.epoch {
-		r.epoch = epoch
-		r.scannedOps = 0
-		r.startedKeys = map[string]bool{}
-	}
-	ahead := min(max(minReadAhead, int(l.spec.Rate*l.spec.Load.Timeout.Seconds())), maxReadAhead)
-	for ; n > 0 && r.scannedOps < ahead; r.scannedOps++ {
-		row := r.peek(r.scannedOps).row
-		if r.startedKeys[row.Key] || !l.audit.needsRead(history.Kind(row.Kind), row.Key) ||
-			l.audit.versions.isStale(row.Key) {
-			continue
-		}
-		reader, ok := l.readers.tryAcquire(ctx, r.spawn)
-		if !ok {
-			return
-		}
-		r.startedKeys[row.Key] = true
-		l.readAheadsInFlight.Add(1)
-		r.spawn(func() {
-			defer l.readAheadsInFlight.Add(-1)
-			l.readKey(reader, row.Key, l.clock.Now()+l.spec.Load.Timeout)
-			l.readers.idle <- reader
-		})
-		n--
-	}
 }

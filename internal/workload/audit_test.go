@@ -24,6 +24,7 @@ type crashingStore struct {
 	values, staleCopy map[string]*string
 	undoLastWrite     func() // reverts the last write
 	down              bool
+	isKeyDown         func(key string) bool // nil unless some keys are unavailable
 	leader            string
 	extraLatency      time.Duration // extra latency of each request
 }
@@ -51,6 +52,9 @@ func (s *crashingStore) tryServe(ctx context.Context, req history.Request) (hist
 	defer s.mu.Unlock()
 	if err := BeforeSend(ctx, s.leader); err != nil {
 		return history.Reply{Outcome: history.Fail, Err: err}, true
+	}
+	if s.isKeyDown != nil && s.isKeyDown(req.Key) {
+		return history.Reply{}, false
 	}
 	old := s.values[req.Key]
 	switch {
@@ -176,31 +180,6 @@ func TestOverwritingAKeyDoesNotHideALostWrite(t *testing.T) {
 				}
 			})
 		}
-	}
-}
-
-// After a possible loss, each key is read before its next write. Only a few writes may have to wait for that read.
-func TestDataLossCheckRarelyDelaysWrites(t *testing.T) {
-	for _, closed := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			l := writeOnlyLoad
-			l.Keys = 200
-			l.Clients = 8
-			l.Closed = closed
-			var reads, delayed int
-			for _, op := range runAuditedLoad(t, l, AuditSpec{}, func(s *crashingStore, a *lossAudit) {
-				s.runAfter(2*time.Second, func() { a.handleNotice(AuditNotice{Loss: true}) })
-			}) {
-				if op.Phase == history.Audit {
-					reads++
-				} else if responseTime(op) > int64(crashingStoreLatency) {
-					delayed++
-				}
-			}
-			if reads < 150 || delayed > l.Clients {
-				t.Errorf("closed loop %t: %d audit reads delayed %d writes", closed, reads, delayed)
-			}
-		})
 	}
 }
 

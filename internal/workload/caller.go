@@ -119,6 +119,7 @@ const apiMismatchInterval = 4
 func (c *caller) prepare(a *attempt, it plannedOp) {
 	c.sendToPlannedNode(a.slot)
 	kind := history.Kind(it.row.Kind)
+	it.row.Key = c.keyToUse(kind, it.row.Key)
 	if it.paddedValue == "" && it.row.Value != "" {
 		it.paddedValue = c.spec.padding().PadForKind(kind, it.row.Value)
 	}

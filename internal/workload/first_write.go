@@ -133,12 +133,12 @@ func (p *pool) acceptsKeyOfLoad(ctx context.Context, w *firstWriter, kind histor
 // writeThroughProxy writes and reads back through a proxy. If the replicas return the same result, later audit reads go
 // directly to the replicas.
 func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, read history.Request) bool {
-	readers := p.newReaderPool(func() Cluster { return p.spec.routedToReplicas().leaderCluster() })
+	readers, err := p.dialReaders(ctx, p.spec.routedToReplicas().leaderCluster())
 	var replica *reader
-	if readers.connectAll(ctx) == nil { // the replicas may not speak the clients' protocol
-		replica = <-readers.idle
+	if err == nil { // the replicas may not speak the clients' protocol
+		replica = <-readers
 		// Put the reader back at once. The load has not started, so no other goroutine can take it.
-		readers.idle <- replica
+		readers <- replica
 		if !p.clientsAreCostly() { // a client program was already warmed up when it was dialed
 			_ = warmUp(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
 		}

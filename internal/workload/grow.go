@@ -173,10 +173,10 @@ func (p *pool) setClient(slot int, c Client, number int) {
 
 // maintainPool closes the clients that the pool no longer wants, and starts the operations that retired clients have
 // handed back. It runs on the dispatching goroutine, because the driver may be watching an idle client's sockets.
-func (l *load) maintainPool(d *readAhead, now time.Duration) {
+func (l *load) maintainPool(d driver, workers *sync.WaitGroup, now time.Duration) {
 	for _, slot := range l.dispatcher.takeSurplus(now) {
 		d.forget(slot)
-		d.spawn(func() {
+		workers.Go(func() {
 			_ = l.clients[slot].Close() // the client is discarded even if Close fails
 			l.clients[slot] = nil
 			l.dispatcher.vacate(slot)

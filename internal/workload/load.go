@@ -42,7 +42,7 @@ type pool struct {
 	size             int      // the number of clients before and after a load; they occupy the first slots
 	connectionLimit  int      // the most clients that the store can take, if [pool.connectSpares] found that out
 	refusals         refusalDetector
-	readers          *readerPool
+	readers          readerPool   // nil unless bypassProxy is set
 	nextClientNumber atomic.Int64 // the next unused client number
 	maxOpID          atomic.Int64 // highest operation number so far
 	endTime          atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
@@ -110,7 +110,6 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	// Leave room for the spare keys, which get the writes of keys whose reads are stale; see [versionTracker].
 	p.writtenBitmap = newKeyBitmap(2 * spec.Load.Keys)
 	p.audit = newLossAudit(spec, w.FinalRead)
-	p.readers = p.newReaderPool(func() Cluster { return p.spec.cluster(p.spec.Load.Endpoints) })
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
 		p.lastSeen.values = map[string]*string{}
 	}
@@ -185,7 +184,6 @@ type load struct {
 	meter                           LatencyMeter
 	inFlight, maxInFlight, retries  atomic.Int64
 	ok, fail, unknown, sent, unsent atomic.Int64
-	readAheadsInFlight              atomic.Int64 // number of audit reads that [readAhead] has in flight
 	historyCPU, checkerCPU          cputime.Accumulator
 	offeredOps                      int64         // the number of operations that were dispatched or started so far
 	noSkippedGetsUntil              time.Duration // no get is skipped until this time; see [load.shouldSkip]
@@ -255,7 +253,7 @@ func (p *pool) run(
 		driver := newDriver(l)
 		growing, stopGrowing := context.WithCancel(ctx)
 		workers.Go(func() { l.growPool(growing) })
-		l.dispatchOnSchedule(growing, &readAhead{driver: driver, load: l, spawn: workers.Go})
+		l.dispatchOnSchedule(growing, driver, &workers)
 		stopGrowing()
 		close(l.jobs)
 		// Allow one more operation timeout for sending the queued operations. An operation that was sent at the very
@@ -374,7 +372,7 @@ func (goroutineDriver) forget(int)                     {}
 func (goroutineDriver) stop()                          {}
 
 // dispatchOnSchedule dispatches each operation when it is due, or immediately if it is late, until the load ends.
-func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
+func (l *load) dispatchOnSchedule(ctx context.Context, d driver, workers *sync.WaitGroup) {
 	defer d.stop()
 	now := l.clock.Now()
 	maintainedAt := now
@@ -388,11 +386,10 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 		now = l.clock.Now()
 		l.noteStall(wake, now)
 		if now-maintainedAt >= stallCheckInterval {
-			l.maintainPool(d, now)
+			l.maintainPool(d, workers, now)
 			maintainedAt = now
 		}
 
-		offered := l.offeredOps
 		for ; it.due <= now && l.isRunningAt(it.due); it = d.next() {
 			if l.shouldSkip(it.row, now) {
 				continue
@@ -405,7 +402,6 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 				d.start(slot, it)
 			}
 		}
-		d.startReads(ctx, int(l.offeredOps-offered)+1)
 		if l.pacer != nil {
 			l.pacer.noteSchedule(lastSentAt, it.due)
 		}

@@ -112,6 +112,7 @@ func (e *eventLoop) start(slot int, it plannedOp) {
 	}
 	lc := e.loopClients[slot]
 	epoch := e.audit.epoch.Load()
+	it.row.Key = e.keyToUse(history.Kind(it.row.Kind), it.row.Key)
 	if lc.fallbackOpsLeft > 0 || globalScaler.multiProc.Load() || e.audit.mayNeedRead(slot, it.row) {
 		lc.fallbackOpsLeft = max(lc.fallbackOpsLeft-1, 0)
 		e.handOver(slot, it)
@@ -279,8 +280,7 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 		}
 		var err error
 		var events []epoll.Event
-		keepProcessor := e.dispatcher.busyClients.Load() == int64(e.activeAttempts) && e.readAheadsInFlight.Load() == 0 &&
-			now-e.lastYield < yieldInterval
+		keepProcessor := e.dispatcher.busyClients.Load() == int64(e.activeAttempts) && now-e.lastYield < yieldInterval
 		switch {
 		case keepProcessor && (wait <= yieldInterval || e.activeAttempts > 0):
 			events, err = e.poller.Wait(min(wait, yieldInterval))

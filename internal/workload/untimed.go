@@ -18,6 +18,7 @@ import (
 //   - canary.go writes keys that the load never overwrites, at the times that canary_schedule.go chooses.
 //   - replica_reads.go asks the followers for a key that was just written.
 //   - leader_reads.go asks a new leader for the canaries, and the old leader for its successor's write.
+//   - audit_substitutes.go reads the keys whose values a crash or a failover may have lost.
 //
 // After the load, replica_compare.go reads the canaries and the load's keys from every replica.
 
@@ -64,7 +65,8 @@ func (p *pool) readsNodes() bool { return p.replicas.all != nil && !p.spec.Load.
 
 // startUntimedRequests starts the untimed requests. The caller must call stop once no operation is in flight.
 func (l *load) startUntimedRequests(ctx context.Context) (stop func()) {
-	if !l.hasCanaries() && !l.readsNodes() {
+	hasSubstitutes := len(l.audit.auditedEpochs) > 0 && !l.audit.writesWait
+	if !l.hasCanaries() && !l.readsNodes() && !hasSubstitutes {
 		return func() {}
 	}
 
@@ -80,6 +82,9 @@ func (l *load) startUntimedRequests(ctx context.Context) (stop func()) {
 	}
 	if l.hasCanaries() {
 		l.untimed.Go(l.writeCanaries)
+	}
+	if hasSubstitutes {
+		l.untimed.Go(l.readWantedKeys)
 	}
 
 	return func() {
