@@ -70,12 +70,7 @@ func TestAccuracyCanariesDoNotChangeTimings(t *testing.T) {
 	needs.QuietHost(t)
 	needs.Host(t, needs.Root)
 
-	header := []string{"store", "load", "fault"}
-	for _, m := range canaryMetrics {
-		header = append(header, m.name)
-	}
-	logTableRow(t, append(header, "canary writes"))
-	logTableRow(t, slices.Repeat([]string{"---"}, len(header)+1))
+	logTableHeader(t, "canary writes")
 
 	for _, store := range canaryStores {
 		for _, load := range canaryLoads {
@@ -90,7 +85,8 @@ func TestAccuracyCanariesDoNotChangeTimings(t *testing.T) {
 			} {
 				names := []string{store.name, load.name, fault.name}
 				t.Run(strings.Join(names, "/"), func(t *testing.T) {
-					cells := compareWithoutCanaries(t, canaryScenario(store, load, fault.entry))
+					scenario := canaryScenario(store, load, fault.entry)
+					cells := compareWithout(t, scenario, "workload.canaries", isCanaryWrite)
 					logTableRow(t, append(names, cells...))
 				})
 			}
@@ -110,18 +106,20 @@ seed: 1
 `, store.target, load.load, load.mix, load.length, fault)
 }
 
-// compareWithoutCanaries runs a scenario alternately with and without canaries, and checks that each metric agrees. It
-// returns a table cell for each metric, and one for the number of canary writes.
-func compareWithoutCanaries(t *testing.T, scenario string) (cells []string) {
+func isCanaryWrite(o *history.Op) bool { return history.IsCanaryWrite(o.ID) }
+
+// compareWithout runs a scenario alternately with and without the untimed requests of a setting, and checks that each
+// metric agrees. It returns a table cell for each metric, and one for the number of those requests.
+func compareWithout(t *testing.T, scenario, setting string, isCounted func(*history.Op) bool) (cells []string) {
 	_, file := writeScenario(t, scenario)
 	var with, without []run.Period
-	var canaryWrites []int
+	var counts []int
 	for range canaryPairs {
-		period, writes := measureFaultPeriod(t, file)
+		period, count := measureFaultPeriod(t, file, isCounted)
 		with = append(with, period)
-		canaryWrites = append(canaryWrites, writes)
+		counts = append(counts, count)
 
-		period, _ = measureFaultPeriod(t, file, "workload.canaries=false")
+		period, _ = measureFaultPeriod(t, file, isCounted, setting+"=false")
 		without = append(without, period)
 	}
 
@@ -133,15 +131,17 @@ func compareWithoutCanaries(t *testing.T, scenario string) (cells []string) {
 
 		cell := fmt.Sprintf("%.4g vs %.4g (%+.1f%%, spread %.1f%%)", got, want, 100*shift, 100*spread)
 		if want == 0 || math.Abs(shift) > max(maxCanaryShift, spread) {
-			t.Errorf("%s differs with canaries: %s", m.name, cell)
+			t.Errorf("%s differs with %s: %s", m.name, setting, cell)
 		}
 		cells = append(cells, cell)
 	}
-	return append(cells, fmt.Sprint(stats.Median(canaryWrites)))
+	return append(cells, fmt.Sprint(stats.Median(counts)))
 }
 
-// measureFaultPeriod runs a scenario with one fault, and returns the metrics and the canary writes during that fault.
-func measureFaultPeriod(t *testing.T, file string, overrides ...string) (_ run.Period, canaryWrites int) {
+// measureFaultPeriod runs a scenario with one fault, and returns the metrics and the counted requests during it.
+func measureFaultPeriod(
+	t *testing.T, file string, isCounted func(*history.Op) bool, overrides ...string,
+) (_ run.Period, requests int) {
 	t.Helper()
 	res, dir := runForResult(t, file, overrides...)
 	checkRunOfCorrectStore(t, res)
@@ -151,14 +151,14 @@ func measureFaultPeriod(t *testing.T, file string, overrides ...string) (_ run.P
 	}
 
 	count := func(o *history.Op) {
-		if history.IsCanaryWrite(o.ID) && fault.Start <= o.Call && o.Call < fault.End {
-			canaryWrites++
+		if isCounted(o) && fault.Start <= o.Call && o.Call < fault.End {
+			requests++
 		}
 	}
 	if _, err := history.Scan(os.DirFS(dir), count, run.HistoryFile, run.SpoolFile); err != nil {
 		t.Fatal(err)
 	}
-	return res.Periods[0], canaryWrites
+	return res.Periods[0], requests
 }
 
 // medianAndSpread returns the median of a metric, and the difference between its largest and its smallest value.
@@ -168,6 +168,16 @@ func medianAndSpread(periods []run.Period, metric func(run.Period) float64) (med
 		values = append(values, metric(p))
 	}
 	return stats.Median(values), slices.Max(values) - slices.Min(values)
+}
+
+func logTableHeader(t *testing.T, counted string) {
+	t.Helper()
+	header := []string{"store", "load", "fault"}
+	for _, m := range canaryMetrics {
+		header = append(header, m.name)
+	}
+	logTableRow(t, append(header, counted))
+	logTableRow(t, slices.Repeat([]string{"---"}, len(header)+1))
 }
 
 func logTableRow(t *testing.T, cells []string) {

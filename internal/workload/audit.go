@@ -87,7 +87,7 @@ const (
 type lossAudit struct {
 	AuditSpec
 	writesToLeader bool            // each client sends all writes to one leader
-	followers      []string        // the nodes that only follow until they acknowledge a write; nil if unknown
+	replicas       []string        // nil unless the replies to writes show which of them leads
 	writesWait     bool            // every write waits for its audit read, and none gets a substitute
 	versions       *versionTracker // nil unless the store's reads may be stale
 	sample         *keySample      // nil if every key is audited
@@ -101,8 +101,9 @@ type lossAudit struct {
 
 	mu            sync.Mutex
 	ackedNodes    map[string]bool // the nodes that acknowledged a write in this epoch
-	lastWriteNode string          // the node that most recently became a client's writeNode
-	epochStart    time.Time       // when the current epoch began
+	downNodes     map[string]bool
+	lastWriteNode string    // the node that most recently became a client's writeNode
+	epochStart    time.Time // when the current epoch began
 	// faulty is [AuditNotice.Faulty] of the latest notice.
 	faulty     bool
 	lastNotice time.Time
@@ -126,7 +127,10 @@ const firstEpoch = 1
 
 func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
 	a := &lossAudit{
-		AuditSpec: s.Audit, slots: make([]auditSlot, s.Load.PoolSize()), ackedNodes: map[string]bool{},
+		AuditSpec:  s.Audit,
+		slots:      make([]auditSlot, s.Load.PoolSize()),
+		ackedNodes: map[string]bool{},
+		downNodes:  map[string]bool{},
 		writesToLeader: len(s.Endpoints) > 1 && s.Shards <= 1 &&
 			(s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
 	}
@@ -142,7 +146,7 @@ func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
 	}
 	if !a.writesWait && a.writesToLeader && !a.Leaderless && s.Replicas == nil {
 		for _, e := range s.Endpoints {
-			a.followers = append(a.followers, e.Node)
+			a.replicas = append(a.replicas, e.Node)
 		}
 	}
 	if a.StaleReads {
@@ -173,15 +177,20 @@ func (a *lossAudit) handleNotice(n AuditNotice) {
 	defer a.mu.Unlock()
 	a.faulty = n.Faulty
 	a.lastNotice = time.Now()
-	if n.Loss && !a.isFollower(cmp.Or(n.Exited, n.Returned)) {
+	if n.Exited != "" {
+		a.downNodes[n.Exited] = true
+	}
+	if n.Loss && !a.isSpareFollower(cmp.Or(n.Exited, n.Returned)) {
 		a.nextEpoch()
 	}
+	delete(a.downNodes, n.Returned)
 }
 
-// isFollower reports whether another node has acknowledged all writes of this epoch. What a follower loses stays
-// invisible until it leads, and that starts an epoch. The caller must hold a.mu.
-func (a *lossAudit) isFollower(node string) bool {
-	return slices.Contains(a.followers, node) && len(a.ackedNodes) > 0 && !a.ackedNodes[node]
+// isSpareFollower reports whether another node has acknowledged all writes of this epoch, and keeps its majority. What
+// such a follower loses stays invisible until it leads, and that starts an epoch. The caller must hold a.mu.
+func (a *lossAudit) isSpareFollower(node string) bool {
+	isFollower := slices.Contains(a.replicas, node) && len(a.ackedNodes) > 0 && !a.ackedNodes[node]
+	return isFollower && 2*len(a.downNodes) < len(a.replicas)
 }
 
 // nextEpoch starts a new epoch. The caller must hold a.mu.

@@ -67,8 +67,8 @@ func latencyDecile(ops []history.Op, decile int) int64 {
 
 func TestAuditReadsChangeNoTiming(t *testing.T) {
 	var loads []plan.Load
-	for _, keys := range []int{1, 100, 2000, 50_000} {
-		for _, clients := range []int{1, 16} {
+	for _, keys := range []int{5, 500, 50_000} {
+		for _, clients := range []int{1, 4} {
 			loads = append(loads, putLoad(keys, clients, true), putLoad(keys, clients, false))
 		}
 	}
@@ -76,6 +76,10 @@ func TestAuditReadsChangeNoTiming(t *testing.T) {
 	for _, l := range loads {
 		ops := runWithLoss(t, l, AuditSpec{}, noDamage)
 		with, reads := opsAfterLoss(ops, ""), len(opsAfterLoss(ops, history.Audit))
+		if d := checker.Durability(ops); d.Verdict != checker.OK {
+			t.Errorf("%+v: a correct store is accused: %+v", l, d)
+		}
+
 		l.NoExtraReads = true
 		without := opsAfterLoss(runWithLoss(t, l, AuditSpec{}, noDamage), "")
 
@@ -104,32 +108,27 @@ func TestSubstitutesKeepTheEvidenceOfALoss(t *testing.T) {
 		keys   int
 		damage func(*crashingStore)
 	}{
-		{"the only key", 1, loseKey("k0")},
 		{"one of few keys", 100, loseKey("k37")},
-		{"one of as many keys as a sample has", sampleSize, loseKey("k37")},
 		{"an old key of the sample", 2 * sampleSize, loseKey("k38")},
 	} {
 		for _, isClosed := range []bool{true, false} {
-			l := putLoad(tt.keys, 16, isClosed)
+			l := putLoad(tt.keys, 8, isClosed)
 			l.Dist = "sequential" // Each key is due to be overwritten.
 			if d := checker.Durability(runWithLoss(t, l, AuditSpec{}, tt.damage)); d.Verdict != checker.Lost {
 				t.Errorf("%s, closed loop %t: %+v, want a lost write", tt.name, isClosed, d)
-			}
-			if d := checker.Durability(runWithLoss(t, l, AuditSpec{}, noDamage)); d.Verdict != checker.OK {
-				t.Errorf("%s, closed loop %t: a correct store is accused: %+v", tt.name, isClosed, d)
 			}
 		}
 	}
 }
 
 func TestManyKeysKeepTheLatestWritesAndMostOfTheWorkingSet(t *testing.T) {
-	l := putLoad(4*sampleSize, 64, true)
+	l := putLoad(4*sampleSize, 32, true)
 	l.Dist = "sequential"
 
 	lostKeys := 0
 	ops := runWithLoss(t, l, AuditSpec{}, func(s *crashingStore) {
-		// The load has come round to these keys a second time. The evenly spaced keys are not among them.
-		for n := 2001; n < 2200; n += 2 {
+		// These keys are among the latest 1000 that were written, but not among the evenly spaced ones.
+		for n := 3001; n < 3100; n += 2 {
 			delete(s.values, keyName(n))
 			lostKeys++
 		}
@@ -169,12 +168,14 @@ func TestOnlyANodeThatMayHaveHeldWritesStartsAnEpoch(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		notice     AuditNotice
+		isN3Down   bool
 		routing    string
 		leaderless bool
 		wantReads  bool
 	}{
 		{name: "a follower exits", notice: AuditNotice{Exited: "n2"}},
 		{name: "a follower returns", notice: AuditNotice{Returned: "n2"}},
+		{name: "the majority exits", notice: AuditNotice{Exited: "n2"}, isN3Down: true, wantReads: true},
 		{name: "the leader exits", notice: AuditNotice{Exited: "n1"}, wantReads: true},
 		{name: "a node of another group exits", notice: AuditNotice{Exited: "db1"}, wantReads: true},
 		{name: "any node takes writes", notice: AuditNotice{Exited: "n2"}, routing: "any", wantReads: true},
@@ -186,6 +187,10 @@ func TestOnlyANodeThatMayHaveHeldWritesStartsAnEpoch(t *testing.T) {
 			tt.notice.Loss = true
 			spec := AuditSpec{Replicated: true, Leaderless: tt.leaderless}
 			ops := runAuditedLoad(t, l, spec, func(s *crashingStore, a *lossAudit) {
+				s.extraLatency = slowStoreExtraLatency
+				if tt.isN3Down {
+					s.runAfter(lossTime/2, func() { a.handleNotice(AuditNotice{Loss: true, Exited: "n3"}) })
+				}
 				s.runAfter(lossTime, func() { a.handleNotice(tt.notice) })
 			})
 

@@ -87,7 +87,7 @@ func runAuditedLoad(
 	spec := Spec{
 		ClockZero: clock.MonotonicNow() + int64(time.Hour), Load: l, Seed: 1, Rate: l.Rate,
 		End: 4 * time.Second, Audit: a,
-		Endpoints: []Endpoint{{Node: "n1"}, {Node: "n2"}},
+		Endpoints: []Endpoint{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}},
 	}
 	p, err := newPool(t.Context(), spec, s, history.NewRecorder(&spool))
 	if err != nil {
