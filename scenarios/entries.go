@@ -140,7 +140,7 @@ func decodeEntry(entry *yamldoc.Node, list string, cluster clusterScenario) (*Sc
 	if errs == nil {
 		return s, nil
 	}
-	return nil, spec.VerifyHints(root, errs, func(root *yamldoc.Node) Errors {
+	return nil, spec.VerifyHints(root, errs, func(root *yamldoc.Node, _ string) Errors {
 		_, errs := decodeTimeline(root, cluster)
 		return errs
 	})
@@ -155,7 +155,7 @@ func decodeTimeline(root *yamldoc.Node, s clusterScenario) (*Scenario, Errors) {
 	s.Name, s.Workload, s.Timeline = decoded.Name, decoded.Workload, decoded.Timeline
 
 	full := s.withDefaults()
-	for _, p := range full.validateWithRemedies() {
+	for _, p := range full.validateWithRemedies("") {
 		isReported := d.DecodeFailed(p.Path) || slices.ContainsFunc(p.DependsOn, d.DecodeFailed)
 		if strings.HasPrefix(p.Path, "timeline") && !isReported {
 			d.Errs = append(d.Errs, p.ToError())

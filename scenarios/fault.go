@@ -146,10 +146,11 @@ func (t Timeline) withImpliedLengths() Timeline {
 func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []spec.Problem) {
 	k, ok := plan.LookupKind(f.Kind)
 	if !ok {
-		return []spec.Problem{{
-			Path: "", Msg: fmt.Sprintf("unknown fault %q", f.Kind),
-			Hint: nearest.Hint(f.Kind, spec.FaultKindNames()),
-		}}
+		p := spec.Problem{Msg: fmt.Sprintf("unknown fault %q", f.Kind)}
+		if f.Kind != "" { // An entry that could not be decoded has no kind.
+			p.Hint = nearest.Hint(f.Kind, spec.FaultKindNames())
+		}
+		return []spec.Problem{p}
 	}
 	out = append(out, checkTimeRange("at", f.At, maxRunDuration)...)
 	out = append(out, checkTimeRange("for", f.For, maxRunDuration)...)

@@ -11,7 +11,6 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/scenarios/internal/spec"
-	"brownout/scenarios/internal/yamldoc"
 )
 
 // Limits of a profile, which describes how a fault's intensity varies over time. A change of intensity that lasts less
@@ -30,7 +29,7 @@ func profileSpec(profile **plan.Profile) *spec.Spec {
 			"start to end", OneOfNoun: "profile",
 		OneOf: []string{"ramp", "step", "sine", "flap", "trace"},
 	}
-	sp.BeforeDecode = func(*yamldoc.Node) { *profile = p }
+	spec.DecodeCopy(sp, p, profile)
 	period := func(doc, example string, v *time.Duration) *spec.Spec {
 		return spec.Parsed(doc, example, spec.DurationPattern, v, func(t string) (time.Duration, error) {
 			d, err := quantity.ParseDuration(t)

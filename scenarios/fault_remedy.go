@@ -10,20 +10,33 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// maxCombinedEdits is the maximum number of edits of a fault that one hint may combine.
-const maxCombinedEdits = 3
+const (
+	// maxCombinedEdits is the maximum number of edits of a fault that one hint may combine.
+	maxCombinedEdits = 3
+	// maxRemedyWork limits the number of problems that get a remedy, times the number of faults. Each attempt at a
+	// remedy validates all faults again.
+	maxRemedyWork = 500
+)
 
-// validateWithRemedies returns all problems of a scenario whose defaults are filled in. For each problem of a fault, it
-// tries the candidate corrections, and puts the corrections that cause no new problem into the hint.
-func (s *Scenario) validateWithRemedies() []spec.Problem {
+// validateWithRemedies returns all problems of a scenario whose defaults are filled in. For the first problems of the
+// faults below the given path, it tries the candidate corrections, and puts those that cause no new problem into the
+// hint.
+func (s *Scenario) validateWithRemedies(below string) []spec.Problem {
 	all := s.validate()
+	work := 0
 	for n := range all[:min(len(all), spec.MaxPrintedErrors)] {
 		p := &all[n]
 		var i int
-		if _, err := fmt.Sscanf(p.Path, "timeline.faults[%d]", &i); err != nil {
+		_, err := fmt.Sscanf(p.Path, "timeline.faults[%d]", &i)
+		if err != nil || p.Remedies == nil || !spec.IsDescendantPath(p.Path, below) || work >= maxRemedyWork {
 			continue
 		}
-		others := slices.Delete(slices.Clone(all), n, n+1)
+		work += len(s.Timeline.Faults)
+
+		others := map[problemKey]bool{}
+		for _, other := range slices.Concat(all[:n], all[n+1:]) {
+			others[keyOf(other)] = true
+		}
 		var offered []string
 		for _, r := range p.Remedies {
 			if edit := s.tryRemedy(i, r, others, maxCombinedEdits); edit != "" && !slices.Contains(offered, edit) {
@@ -38,6 +51,11 @@ func (s *Scenario) validateWithRemedies() []spec.Problem {
 	}
 	return all
 }
+
+// A problemKey identifies a problem in different versions of a scenario.
+type problemKey struct{ path, msg string }
+
+func keyOf(p spec.Problem) problemKey { return problemKey{p.Path, p.Msg} }
 
 // remedyCorrection converts the result of [Scenario.tryRemedy] for fault i to an edit of the file.
 func remedyCorrection(i int, f *Fault, edits, hint string) spec.Correction {
@@ -99,7 +117,7 @@ func exampleRemedy(k plan.Kind, names []string) []spec.Remedy {
 // tryRemedy applies each edit in r to fault i, and returns the first edit that leaves no problems except those in
 // known. If every edit causes a new problem, it tries to combine an edit with a remedy for that new problem, using at
 // most maxEdits edits. It returns "" if nothing works.
-func (s *Scenario) tryRemedy(i int, r spec.Remedy, known []spec.Problem, maxEdits int) string {
+func (s *Scenario) tryRemedy(i int, r spec.Remedy, known map[problemKey]bool, maxEdits int) string {
 	type attempt struct {
 		edit    string
 		changed *Scenario
@@ -112,9 +130,7 @@ func (s *Scenario) tryRemedy(i int, r spec.Remedy, known []spec.Problem, maxEdit
 		if !changed.Timeline.Faults[i].applyEdit(edit) {
 			continue
 		}
-		newProblems := slices.DeleteFunc(changed.validate(), func(p spec.Problem) bool {
-			return slices.ContainsFunc(known, func(k spec.Problem) bool { return k.Path == p.Path && k.Msg == p.Msg })
-		})
+		newProblems := slices.DeleteFunc(changed.validate(), func(p spec.Problem) bool { return known[keyOf(p)] })
 		if len(newProblems) == 0 {
 			return edit
 		}

@@ -99,8 +99,8 @@ func (doc *document) overrideToBlame(path string) *override {
 		}
 	}
 
-	parent := strings.TrimSuffix(path, "."+spec.LastFieldName(path))
 	for _, o := range doc.overrides {
+		parent := strings.TrimSuffix(path, "."+spec.LastFieldName(path))
 		if slices.Contains(o.newParents, path) || slices.Contains(o.newParents, parent) {
 			return &o
 		}

@@ -156,7 +156,7 @@ func (doc *document) newUnknownPathError(sp *spec.Spec, rest, prefix string) *un
 func (doc *document) hintForUnknownPath(u *unknownPathError, value string) string {
 	errorsOf := func(doc *document) Errors {
 		doc.resolveTracePaths()
-		return doc.errorsWithTree(doc.root)
+		return doc.errorsWithTree(doc.root, "")
 	}
 	known := errorsOf(doc.clone())
 	closest := ""

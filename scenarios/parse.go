@@ -159,6 +159,8 @@ type document struct {
 	// references are not expanded.
 	analysisOnly bool
 	clusterOnly  bool // whether the document was loaded by [LoadCluster]
+	// remediesBelow is the argument for [Scenario.validateWithRemedies].
+	remediesBelow string
 	// neededLeader is the result of [document.needsLeaderByWrites] before an override changed the timeline.
 	neededLeader bool
 	// parents lists the files that the document inherits from through extends, the direct parent first.
@@ -330,9 +332,11 @@ func (doc *document) decodeScenario() (*Scenario, Errors) {
 	return s, errs
 }
 
-// errorsWithTree returns the errors that the document would have if its tree were root.
-func (doc *document) errorsWithTree(root *yamldoc.Node) Errors {
+// errorsWithTree returns the errors that the document would have if its tree were root. Only those below the
+// path entry get remedies.
+func (doc *document) errorsWithTree(root *yamldoc.Node, entry string) Errors {
 	changed := *doc
+	changed.remediesBelow = entry
 	changed.root = root
 	_, errs := changed.decodeAndValidate(spec.NewDecoder())
 	errs, _ = doc.blameUsersFile(errs)
@@ -352,7 +356,7 @@ func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 	s.Workload = s.Workload.withoutClientFields()
 
 	full := s.withDefaults()
-	for _, p := range slices.Concat(d.Unused, unused, full.validateWithRemedies()) {
+	for _, p := range slices.Concat(d.Unused, unused, full.validateWithRemedies(doc.remediesBelow)) {
 		if d.DecodeFailed(p.Path) || slices.ContainsFunc(p.DependsOn, d.DecodeFailed) {
 			continue // the decoder has already reported an error in this field or in one that it depends on
 		}

@@ -44,7 +44,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 
 	warnings := slices.Clone(s.Warnings)
 	isBuiltInGo := s.Hash == "" // Otherwise parsing has reported the unused fields, with their lines.
-	for _, p := range append(unused, full.validateWithRemedies()...) {
+	for _, p := range append(unused, full.validateWithRemedies("")...) {
 		e := &Error{File: s.File, Path: p.Path, Msg: p.Msg, Hint: p.Hint, Code: p.Code}
 		if p.Code != UnusedField {
 			errs = append(errs, e)

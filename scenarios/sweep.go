@@ -508,12 +508,15 @@ func isSweepPath(text string) bool {
 	return sweepSpec(new(Sweep)).MatchField(path) != nil
 }
 
-// validateLevels parses the scenario once with each value of each varying field, so that every invalid value is
-// reported. If all is false, it parses only the first combination of values.
+// validateLevels parses the scenario once with each value of each varying field, so that the invalid values are
+// reported together. If all is false, it parses only the first combination of values.
 func (s *Sweep) validateLevels(all bool) error {
 	var errs Errors
 	reported := map[string]bool{}
 	check := func(setting []string) {
+		if len(errs) > spec.MaxPrintedErrors { // Each setting would search for the same hints again.
+			return
+		}
 		sc, _, err := s.Scenario(setting)
 		if err == nil {
 			s.Name = sc.Name

@@ -50,20 +50,14 @@ func timelineSpec(t *Timeline, w *Workload) *spec.Spec {
 			&t.Baseline)),
 		spec.Optional("faults", &spec.Spec{
 			Doc:      "the faults to inject, each with its time, kind and parameters",
-			MaxItems: maxFaults, ItemSpec: func(int) *spec.Spec {
-				t.Faults = append(t.Faults, Fault{})
-				return faultSpec(&t.Faults[len(t.Faults)-1])
-			},
+			MaxItems: maxFaults, ItemSpec: spec.ItemsInto(&t.Faults, faultSpec),
 		}),
 		spec.Optional("load", loadEntriesSpec(&t.Load, w)),
 		spec.Optional("actions", actionsSpec(t)),
 		spec.Optional("fixes", &spec.Spec{
 			Doc: "mitigations that brownout applies during or after a fault or a change of load, such as raising a " +
 				"limit. The result shows how much they helped", MaxItems: maxFixes,
-			ItemSpec: func(int) *spec.Spec {
-				t.Fixes = append(t.Fixes, Fix{})
-				return fixSpec(&t.Fixes[len(t.Fixes)-1])
-			},
+			ItemSpec: spec.ItemsInto(&t.Fixes, fixSpec),
 		}),
 		spec.Optional("repeat", repeatSpec(&t.Repeat)),
 		spec.Optional("needs_failover", spec.Bool("makes a run inconclusive unless an outage of the leader ends in a "+

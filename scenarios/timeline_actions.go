@@ -28,24 +28,29 @@ type Action = Fix
 
 // actionsSpec returns the spec that decodes the list timeline.actions into t.Actions.
 func actionsSpec(t *Timeline) *spec.Spec {
-	return &spec.Spec{Doc: "maintenance steps that brownout performs as an operator would, such as a rolling " +
-		"restart. Those without `when` run one at a time", MaxItems: maxActions, ItemSpec: func(int) *spec.Spec {
-		t.Actions = append(t.Actions, Action{})
-		a := &t.Actions[len(t.Actions)-1]
-		sp := fixOrActionSpec("action", plan.ActionKinds, a,
-			spec.Required("at", spec.Duration("the start time, counted from the end of the baseline phase. It is "+
-				"required unless the action has `when`. With `when`, brownout begins to watch for the event at "+
-				"this time (default 0s)", "2s", &a.At)),
-			spec.Optional("when", triggerSpec(&a.When, "action")),
-			spec.Optional("for", timeoutSpec("the minimum time for which the action counts as running, for example "+
-				"in an expectation with `during` (default 1s). An action that takes longer counts until it is done. "+
-				"With `when`, the node stays blocked at the event for at most this time, and never for more than "+
-				"10s", &a.For)),
-			spec.Optional("name", entryNameSpec("action", "a1", "upgrade", &a.Name)),
-		)
-		sp.FindField("at").Spec.OptionalWithField = "when"
-		return sp
-	}}
+	return &spec.Spec{
+		Doc: "maintenance steps that brownout performs as an operator would, such as a rolling restart. Those " +
+			"without `when` run one at a time",
+		MaxItems: maxActions,
+		ItemSpec: spec.ItemsInto(&t.Actions, actionSpec),
+	}
+}
+
+// actionSpec returns the spec that decodes one entry of timeline.actions into a.
+func actionSpec(a *Action) *spec.Spec {
+	sp := fixOrActionSpec("action", plan.ActionKinds, a,
+		spec.Required("at", spec.Duration("the start time, counted from the end of the baseline phase. It is "+
+			"required unless the action has `when`. With `when`, brownout begins to watch for the event at "+
+			"this time (default 0s)", "2s", &a.At)),
+		spec.Optional("when", triggerSpec(&a.When, "action")),
+		spec.Optional("for", timeoutSpec("the minimum time for which the action counts as running, for example "+
+			"in an expectation with `during` (default 1s). An action that takes longer counts until it is done. "+
+			"With `when`, the node stays blocked at the event for at most this time, and never for more than "+
+			"10s", &a.For)),
+		spec.Optional("name", entryNameSpec("action", "a1", "upgrade", &a.Name)),
+	)
+	sp.FindField("at").Spec.OptionalWithField = "when"
+	return sp
 }
 
 // commandFields returns the YAML fields that hold the commands of an action of the given kind. inTargetActions is true

@@ -13,7 +13,6 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/scenarios/internal/spec"
-	"brownout/scenarios/internal/yamldoc"
 )
 
 const (
@@ -45,10 +44,10 @@ func triggerSpec(when **plan.Trigger, noun string) *spec.Spec {
 		afterDoc = "the name or id of a fault, such as `f1`, or of an earlier action, such as `a1`. brownout " +
 			"watches for the event only after that fault has been injected, or that action has ended"
 	}
-	return &spec.Spec{
+	sp := &spec.Spec{
 		Doc: "makes the " + noun + " wait for an event in a node, instead of starting at a fixed time. The event " +
 			"is a file operation, a log line or a function call",
-		BeforeDecode: func(*yamldoc.Node) { *when = t }, Fields: []spec.Field{
+		Fields: []spec.Field{
 			spec.Required("on", spec.Selector("the nodes to watch. The "+starts+" as soon as the event occurs "+
 				"on one of them", "leader", &t.On)),
 			spec.Optional("op", spec.Text("the file operation that is the event. By default, any operation counts. "+
@@ -86,6 +85,8 @@ func triggerSpec(when **plan.Trigger, noun string) *spec.Spec {
 				"that time", "200ms", &t.Delay)),
 		},
 	}
+	spec.DecodeCopy(sp, t, when)
+	return sp
 }
 
 // validateTriggers validates the when field of each fault and action.

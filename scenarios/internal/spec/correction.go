@@ -35,14 +35,6 @@ type Correction struct {
 // ExampleMark follows advice with a value that derives from nothing that the user wrote.
 const ExampleMark = " (an example value)"
 
-// cost rates how far the correction departs from what the user wrote.
-func (c Correction) cost() int {
-	if c.Example != "" || c.IsGuess {
-		return 2
-	}
-	return 1
-}
-
 // A KeyLocation identifies an entry of a YAML mapping: parent is the path of the mapping, and key is the entry's key. A
 // key may contain dots.
 type KeyLocation struct{ Parent, Key string }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -69,6 +70,39 @@ func Optional(name string, s *Spec) Field { return Field{Name: name, Spec: s} }
 
 // Required returns a field that a mapping must have.
 func Required(name string, s *Spec) Field { return Field{Name: name, Required: true, Spec: s} }
+
+// ItemsInto returns a [Spec.ItemSpec] that appends each item, a mapping, to list. The spec of an item with many kinds
+// is expensive to build, so all items share the one that newSpec returns. That spec must keep no state between items.
+func ItemsInto[T any](list *[]T, newSpec func(item *T) *Spec) func(int) *Spec {
+	var item, zero T
+	shared := sync.OnceValue(func() *Spec {
+		s := newSpec(&item)
+		s.AfterDecode = func() (string, error) {
+			(*list)[len(*list)-1] = item
+			return "", nil
+		}
+		return s
+	})
+
+	return func(int) *Spec {
+		item = zero
+		*list = append(*list, zero)
+		return shared()
+	}
+}
+
+// DecodeCopy makes the mapping s, whose fields store their values in scratch, point dest to a new copy of those values
+// each time that it is decoded.
+func DecodeCopy[T any](s *Spec, scratch *T, dest **T) {
+	s.BeforeDecode = func(*yamldoc.Node) {
+		*dest = new(T)
+		*scratch = **dest
+	}
+	s.AfterDecode = func() (string, error) {
+		**dest = *scratch
+		return "", nil
+	}
+}
 
 // A Scalar describes a scalar YAML value and how to parse it.
 type Scalar struct {

@@ -11,13 +11,13 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Each attempt to verify a correction validates the whole file again, so both the number of attempts and the total
-// number of bytes that they validate are limited.
+// Each attempt to verify a correction validates the whole file again, so both the number of attempts and their total
+// work are limited. The unit of work is the validation of one byte.
 const (
-	maxHintAttempts      = 400
-	maxHintAttemptBytes  = 512 << 10
-	maxAttemptsPerSearch = 120
-	maxAttemptsToImprove = 30
+	maxHintAttempts = 400
+	maxHintWork     = 384 << 10
+	workPerError    = 150
+	maxRepairSteps  = 12
 )
 
 // A hintVerifier searches for corrections that work, by applying them to copies of the YAML tree and validating the
@@ -25,27 +25,28 @@ const (
 type hintVerifier struct {
 	// root is the tree with the repairs that have been found so far, and errs are its errors.
 	root *yamldoc.Node
-	errs Errors
-	// check returns the errors of a tree.
-	check        func(root *yamldoc.Node) Errors
+	errs errorSet
+	// check is the argument of [VerifyHints].
+	check        func(root *yamldoc.Node, entry string) Errors
 	attemptsLeft int
 }
 
 // VerifyHints rewrites errs so that one mistake has one error, whose advice is known to work. It repairs each invalid
 // entry of the file, such as a fault, on a copy of the tree. It sets [Error.Corrected] to the result, and drops the
-// errors that had the same cause. check returns the errors of a YAML tree.
-func VerifyHints(root *yamldoc.Node, errs Errors, check func(*yamldoc.Node) Errors) Errors {
+// errors that had the same cause. check returns the errors of a YAML tree. Only those below the path entry
+// need their corrections.
+func VerifyHints(root *yamldoc.Node, errs Errors, check func(root *yamldoc.Node, entry string) Errors) Errors {
 	if len(errs) == 0 {
 		return nil
 	}
+	workPerAttempt := len(root.FormatInline()) + workPerError*len(errs)
 	v := hintVerifier{
 		root:         root,
-		check:        func(tree *yamldoc.Node) Errors { return addValueCorrections(tree, check(tree)) },
-		attemptsLeft: min(maxHintAttempts, maxHintAttemptBytes/len(root.FormatInline())),
+		errs:         newErrorSet(addValueCorrections(root, errs)),
+		check:        check,
+		attemptsLeft: min(maxHintAttempts, maxHintWork/workPerAttempt),
 	}
-	for _, e := range addValueCorrections(root, errs) {
-		v.errs = append(v.errs, new(*e))
-	}
+
 	redundant := map[*Error]bool{}
 	visited := map[*Error]bool{}
 	for _, first := range errs[:min(len(errs), MaxPrintedErrors)] {
@@ -87,6 +88,19 @@ func entryPath(path string) string {
 func (e Errors) contains(other *Error) bool {
 	return slices.ContainsFunc(e, func(one *Error) bool { return one.Path == other.Path && one.Msg == other.Msg })
 }
+
+// An errorSet holds the paths and messages of errors.
+type errorSet map[[2]string]bool
+
+func newErrorSet(errs Errors) errorSet {
+	set := errorSet{}
+	for _, e := range errs {
+		set[[2]string{e.Path, e.Msg}] = true
+	}
+	return set
+}
+
+func (s errorSet) contains(e *Error) bool { return s[[2]string{e.Path, e.Msg}] }
 
 // dropRepeatedLists removes a hint that lists choices, such as the valid fields, if an earlier error has the same hint.
 func dropRepeatedLists(errs Errors) {

@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -12,8 +11,8 @@ import (
 type repair struct {
 	steps   []step
 	root    *yamldoc.Node
-	errs    Errors // all errors of root
-	pending Errors // the errors that the repair has caused, or has yet to remove
+	errs    errorSet // all errors of root
+	pending Errors   // the errors that the repair has caused, or has yet to remove
 }
 
 // A step is a correction, and the error that it was made for.
@@ -22,56 +21,38 @@ type step struct {
 	err *Error
 }
 
-// minCost returns the lowest cost that the repair can have when it is complete, if each pending error needs a step.
-func (r *repair) minCost() int {
-	cost := len(r.pending)
-	for _, s := range r.steps {
-		cost += s.cost()
-	}
-	return cost
-}
-
 // removesField reports whether the repair drops a field that the user wrote.
 func (r *repair) removesField() bool {
 	return slices.ContainsFunc(r.steps, func(s step) bool { return s.RemovesField })
 }
 
-// search returns a repair that removes all errors in group and causes no other. It applies a correction, then a
-// correction of an error that is left, and so on. It follows the cheapest correction first, and once it has a repair,
-// it looks briefly for a cheaper one (depth-first branch and bound). If it finds no repair, ok is false, and the result
-// is the most promising single correction, or nil.
-func (v *hintVerifier) search(group Errors) (best *repair, ok bool) {
-	var closest *repair
-	stop := max(0, v.attemptsLeft-maxAttemptsPerSearch)
-	var extend func(from *repair)
-	extend = func(from *repair) {
-		var incomplete []*repair
+// search returns a repair that removes all errors in group and causes no other. It takes the first correction that
+// completes the repair, or else the one that leaves the fewest errors, and never takes a step back. If it finds no
+// repair, ok is false, and the result is the most promising single correction, or nil.
+func (v *hintVerifier) search(group Errors) (closest *repair, ok bool) {
+	from := &repair{root: v.root, pending: group}
+	for from != nil && len(from.steps) < maxRepairSteps {
+		var next *repair
 		for _, s := range from.nextSteps() {
-			if v.attemptsLeft <= stop || (best != nil && best.minCost() <= from.minCost()) {
-				return
+			r := v.try(from, s, group)
+			if r == nil {
+				continue
 			}
-			switch r := v.try(from, s, group); {
-			case r == nil:
-			case len(r.pending) > 0:
-				isCloser := r.isWorthNaming() && (closest == nil || errorScore(r.pending) < errorScore(closest.pending))
-				if isCloser || (from == closest && r.respellsName()) {
-					closest = r
-				}
-				if !r.isDeadEnd(from) {
-					incomplete = append(incomplete, r)
-				}
-			case best == nil || r.minCost() < best.minCost():
-				best = r
-				stop = max(stop, v.attemptsLeft-maxAttemptsToImprove)
+			if len(r.pending) == 0 {
+				return r, true
+			}
+
+			isCloser := r.isWorthNaming() && (closest == nil || errorScore(r.pending) < errorScore(closest.pending))
+			if isCloser || (from == closest && r.respellsName()) {
+				closest = r
+			}
+			if !r.isDeadEnd(from) && (next == nil || len(r.pending) < len(next.pending)) {
+				next = r
 			}
 		}
-		slices.SortStableFunc(incomplete, func(a, b *repair) int { return a.minCost() - b.minCost() })
-		for _, r := range incomplete {
-			extend(r)
-		}
+		from = next
 	}
-	extend(&repair{root: v.root, pending: group})
-	return cmp.Or(best, closest), best != nil
+	return closest, false
 }
 
 // isDeadEnd reports whether the step from previous to r has caused an error that has no correction. An error outside
@@ -139,14 +120,16 @@ func (v *hintVerifier) try(from *repair, s step, group Errors) *repair {
 	if !s.apply(r.root) {
 		return nil
 	}
-	r.errs = v.check(r.root)
-	for _, e := range r.errs {
+	errs := v.check(r.root, entryPath(group[0].Path))
+	r.errs = newErrorSet(errs)
+	for _, e := range errs {
 		// An expectation is not fully validated while a fault is invalid, so its error may be new but unrelated.
 		revealed := strings.HasPrefix(e.Path, "expect[") && strings.HasPrefix(group[0].Path, "timeline.faults[")
 		if group.contains(e) || (!v.errs.contains(e) && !revealed) {
 			r.pending = append(r.pending, e)
 		}
 	}
+	addValueCorrections(r.root, r.pending)
 	return r
 }
 
