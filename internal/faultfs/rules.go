@@ -104,6 +104,8 @@ type Delay struct {
 
 	// Trace, if set, replaces the other fields: one delay per operation, replayed in a loop.
 	Trace []time.Duration `json:"trace_ns,omitempty"`
+	// TraceInterval, if set, is the time for which each delay of Trace applies to all operations.
+	TraceInterval time.Duration `json:"trace_interval_ns,omitempty"`
 
 	Part Parts `json:"-"`            // the field of the [Volume] that this delay implements; 0 for a fault's delay
 	ID   int   `json:"id,omitempty"` // of the fault; see [Selection]
@@ -208,6 +210,7 @@ type Engine struct {
 	corruptions    []*corruptState
 	hasSharedRules bool // there is at least one limit, error or corruption rule
 	scopes         []*scopedEngine
+	traceStarts    map[int]time.Duration // by fault ID: when a trace with an interval began
 }
 
 // classRules holds the hang and delay rules for one class of operations.
@@ -250,6 +253,7 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 		before = &Engine{}
 	}
 	e := &Engine{rules: r, hasSharedRules: len(r.Limit)+len(r.Error)+len(r.Corrupt) > 0}
+	e.traceStarts = map[int]time.Duration{}
 	for i, op := range Ops {
 		c := &e.classes[i]
 		c.hang = slices.Contains(r.Hang, op) || slices.Contains(r.Hang, All)
@@ -263,6 +267,9 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 				if d.Jitter > 0 {
 					d.Dist = Uniform
 				}
+			}
+			if start, hasBegun := before.traceStarts[d.ID]; hasBegun {
+				e.traceStarts[d.ID] = start
 			}
 			x := &delayState{Delay: d}
 			if d.Dist != Constant && d.Jitter > 0 {
@@ -383,7 +390,7 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	if !call.Part {
 		for _, x := range c.delays {
 			if x.Part&call.exemptParts == 0 {
-				length := x.nextDelay()
+				length := x.nextDelay(now - e.traceStarts[x.ID])
 				d.Delay = min(d.Delay+length, MaxDelay)
 				if x.ID != 0 {
 					d.delays = append(d.delays, faultDelay{x.ID, length})
@@ -400,12 +407,29 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	return d
 }
 
-func (s *delayState) nextDelay() time.Duration {
+// StartTraces begins the replay of each new trace with an interval. Call it before the engine is shared.
+func (e *Engine) StartTraces(now time.Duration) {
+	for _, delays := range e.rules.Delay {
+		for _, d := range delays {
+			if _, hasBegun := e.traceStarts[d.ID]; d.TraceInterval > 0 && !hasBegun {
+				e.traceStarts[d.ID] = now
+			}
+		}
+	}
+	for _, x := range e.scopes {
+		x.engine.StartTraces(now)
+	}
+}
+
+func (s *delayState) nextDelay(sinceTraceStart time.Duration) time.Duration {
 	if s.Trace == nil && s.rng == nil {
 		return s.Add
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.TraceInterval > 0 {
+		s.traceIndex = int(max(sinceTraceStart, 0) / s.TraceInterval)
+	}
 	if s.Trace != nil {
 		d := s.Trace[s.traceIndex%len(s.Trace)]
 		s.traceIndex++

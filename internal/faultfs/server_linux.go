@@ -257,6 +257,7 @@ func (s *Server) SetRules(r Rules) error {
 	if err != nil {
 		return fmt.Errorf("set rules: %w", err)
 	}
+	e.StartTraces(time.Since(s.epoch))
 	s.conn.updateAndTuneSysmon(func() { s.conn.hasRules = slices.ContainsFunc(Ops, e.HasRulesFor) })
 	s.engine.Store(e)
 	next := make(chan struct{})

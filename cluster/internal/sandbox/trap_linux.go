@@ -107,6 +107,7 @@ func (t *syscallTrap) setRules(r faultfs.Rules) error {
 	if err != nil {
 		return err
 	}
+	e.StartTraces(time.Since(t.createdAt))
 	t.engine.Store(e)
 	t.tallies.SetRules(r)
 	next := make(chan struct{})

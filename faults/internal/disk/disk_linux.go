@@ -26,7 +26,7 @@ func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 		if err != nil {
 			return delay, err
 		}
-		delay = faultfs.Delay{Trace: trace}
+		delay = faultfs.Delay{Trace: trace, TraceInterval: d.Duration("interval")}
 	}
 	if delay.Add <= 0 && delay.Trace == nil {
 		return delay, fmt.Errorf("disk.delay of %v: the delay must be above 0", delay.Add)
