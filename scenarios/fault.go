@@ -103,11 +103,8 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec.Spec {
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(k, p, &f.Params))
-		if p.Type == plan.Durations {
-			sp.AfterDecode = func() (string, error) { return p.Name, f.readDelayTrace(p) }
-		}
-		if p.Type == plan.Rates {
-			sp.AfterDecode = func() (string, error) { return p.Name, f.readBandwidthTrace(p) }
+		if p.Type.IsTrace() {
+			sp.AfterDecode = func() (string, error) { return p.Name, f.readTrace(p) }
 		}
 	}
 	if length := sp.FindField("length"); length != nil { // see [Timeline.withImpliedLengths]
@@ -356,6 +353,10 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 			}
 			r.Params[p.Key()] = v
 		}
+	}
+	// A recording over time is that of one path, on which a packet does not overtake an earlier one.
+	if r.Params.Has("order") && !f.Params.Has("order") && r.Params.Duration("interval") > 0 {
+		r.Params["order"] = "keep"
 	}
 	if k.ProviderFor != nil {
 		r.Provider = cmp.Or(k.ProviderFor(f.Params), r.Provider)

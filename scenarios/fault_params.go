@@ -251,8 +251,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec.Spec {
 		}
 		(*params)[p.Key()] = v
 		if p.Type.IsTrace() {
-			// The bounds of a trace are checked by readDelayTrace or readBandwidthTrace, once sibling fields such as
-			// unit have been decoded.
+			// The bounds of a trace are checked by readTrace, once sibling fields such as unit have been decoded.
 			return nil
 		}
 		return checkBounds(p, v)

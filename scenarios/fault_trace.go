@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/plan"
 	"brownout/internal/plan/delaytrace"
@@ -19,74 +21,99 @@ import (
 // [plan.MaxTraceEntries], even if each row has many columns.
 const maxTraceBytes = 16 << 20
 
-// readDelayTrace replaces the value of the fault's parameter p with an explicit list of delays, if the value is @FILE
-// or the fault has options such as unit or column. The plan then needs neither the file nor the options.
-func (f *Fault) readDelayTrace(p plan.Param) error {
+// readTrace replaces the value of the fault's parameter p with an explicit list of delays or rates, if the value is
+// @FILE or the fault has options such as unit or column. The plan then needs neither the file nor the options.
+func (f *Fault) readTrace(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	o := f.traceOptions()
 	name, isFile := strings.CutPrefix(text, "@")
 	data := []byte(text)
+
+	var err error
 	switch {
 	case !f.Params.Has(p.Name):
 		return nil
 	case isFile:
-		var err error
 		if data, err = readTraceFile(name); err != nil {
 			return err
 		}
-	case o == delaytrace.Options{}:
-		f.Params[p.Name] = spec.NormalizeDurations(text)
+	case o == delaytrace.Options{Interval: o.Interval}:
+		if p.Type == plan.Durations {
+			f.Params[p.Name] = spec.NormalizeDurations(text)
+		}
 		return checkBounds(p, f.Params[p.Name])
+	case p.Type == plan.Rates:
+		name = p.Name
+		data = []byte(strings.ReplaceAll(text, ",", "\n"))
 	default:
 		name = p.Name
 	}
-	t, err := delaytrace.Read(name, data, o)
+
+	if p.Type == plan.Rates {
+		err = f.readRates(p, name, data)
+	} else {
+		err = f.readDelays(p, name, data)
+	}
 	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
 		return &spec.HintedError{Msg: e.Error(), Hint: e.Hint}
 	}
-	t = f.replayByTime(t)
-	if len(t.Delays) > plan.MaxTraceEntries {
-		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
-			name, t.Lines[plan.MaxTraceEntries], len(t.Delays), plan.MaxTraceEntries)
-		return &spec.HintedError{
-			Msg:  msg,
-			Hint: fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MaxTraceEntries]-1),
-		}
+	return err
+}
+
+func (f *Fault) readDelays(p plan.Param, name string, data []byte) error {
+	r, err := delaytrace.Read(name, data, delaytrace.Delay, f.traceOptions())
+	if err != nil {
+		return err
 	}
+	t, err := r.Delays()
+	if err != nil {
+		return err
+	}
+
 	words := make([]string, len(t.Delays))
 	for i, d := range t.Delays {
 		words[i] = strings.Replace(d.String(), "µ", "u", 1)
 	}
 	list := strings.Join(words, ", ")
 	if err := checkBounds(p, list); err != nil {
-		longest := slices.Max(t.Delays)
-		msg := fmt.Sprintf("%s:%d: the longest delay of the trace: %v", name, t.Lines[slices.Index(t.Delays, longest)],
-			err)
-		return &spec.HintedError{Msg: msg, Hint: "check the unit and the column, which give " +
-			quantity.Duration(longest)}
+		longest := slices.MaxFunc(r.Samples, func(a, b delaytrace.Sample) int { return cmp.Compare(a.Value, b.Value) })
+		return &spec.HintedError{
+			Msg:  fmt.Sprintf("%s:%d: the longest delay of the trace: %v", name, longest.Line, err),
+			Hint: "check the unit and the column, which give " + quantity.Duration(time.Duration(longest.Value)),
+		}
+	}
+
+	if t.Interval > 0 {
+		f.Params["interval_ns"] = int64(t.Interval)
 	}
 	f.setTrace(p, list, t.Source)
 	return nil
 }
 
-// replayByTime returns a recording whose delays each last for its interval, if it has one and the fault can do that.
-func (f *Fault) replayByTime(t delaytrace.Trace) delaytrace.Trace {
-	kind, _ := plan.LookupKind(f.Kind)
-	interval, canReplay := kind.Param("interval")
-	if t.Interval == 0 || !canReplay {
-		return t
+func (f *Fault) readRates(p plan.Param, name string, data []byte) error {
+	r, err := delaytrace.Read(name, data, delaytrace.Rate, f.traceOptions())
+	if err != nil {
+		return err
+	}
+	t, err := r.Rates()
+	if err != nil {
+		return err
 	}
 
-	if !f.Params.Has(interval.Key()) {
-		f.Params[interval.Key()] = int64(t.Interval)
+	if err := checkBounds(p, t.String()); err != nil {
+		return &spec.HintedError{Msg: fmt.Sprintf("%s: %v", name, err), Hint: "check the unit and the column"}
 	}
-	return t.ByTime(plan.MaxTraceEntries + 1)
+	f.setTrace(p, t.String(), r.Source)
+	return nil
 }
 
 // traceOptions returns the fault's parameters that control how a trace is read.
 func (f *Fault) traceOptions() delaytrace.Options {
 	return delaytrace.Options{
-		Unit: f.Params.String("unit"), Column: f.Params.String("column"), Decimal: f.Params.String("decimal"),
+		Unit:     f.Params.String("unit"),
+		Column:   f.Params.String("column"),
+		Decimal:  f.Params.String("decimal"),
+		Interval: f.Params.Duration("interval"),
 	}
 }
 
@@ -118,35 +145,6 @@ func readTraceFile(name string) ([]byte, error) {
 		}
 	}
 	return data, err
-}
-
-// readBandwidthTrace is like [Fault.readDelayTrace], but for a trace of bandwidth limits over time.
-func (f *Fault) readBandwidthTrace(p plan.Param) error {
-	text := f.Params.String(p.Name)
-	name, isFile := strings.CutPrefix(text, "@")
-	data := []byte(strings.ReplaceAll(text, ",", "\n"))
-	switch {
-	case !f.Params.Has(p.Name):
-		return nil
-	case isFile:
-		var err error
-		if data, err = readTraceFile(name); err != nil {
-			return err
-		}
-	case f.traceOptions() == delaytrace.Options{}:
-		return checkBounds(p, text)
-	default:
-		name = p.Name
-	}
-	t, source, err := delaytrace.ReadRates(name, data, f.traceOptions())
-	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
-		return &spec.HintedError{Msg: e.Error(), Hint: e.Hint}
-	}
-	if err := checkBounds(p, t.String()); err != nil {
-		return &spec.HintedError{Msg: fmt.Sprintf("%s: %v", name, err), Hint: "check the unit and the column"}
-	}
-	f.setTrace(p, t.String(), source)
-	return nil
 }
 
 // checkRateBounds is [checkBounds] for a bandwidth trace. The bounds apply to the highest rate.

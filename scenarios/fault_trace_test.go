@@ -19,7 +19,12 @@ func TestDelayTraceFileIsParsedIntoAListOfDurations(t *testing.T) {
 		want        plan.Params
 		err         string
 	}{
-		{"1s,2ms\n2s,0.05ms\n", "column: 2, trace: '@d.csv'", read("2ms, 50us", "d.csv: column 2"), ""},
+		{
+			"t,lat_ms\n0s,2\n3s,5\n", "trace: '@d.csv'",
+			plan.Params{"trace": "2ms, 5ms", "trace_name": "d.csv: column lat_ms", "interval_ns": int64(3e9)},
+			"",
+		},
+		{"1,2ms\n2,0.05ms\n", "column: 2, trace: '@d.csv'", read("2ms, 50us", "d.csv: column 2"), ""},
 		{"1,5\n2\n", "trace: '@d.csv', unit: ms, decimal: comma, trace_name: prod", read("1.5ms, 2ms", "prod"), ""},
 		{"", "trace: '1.5, 2', unit: ms", plan.Params{"trace": "1.5ms, 2ms"}, ""},
 		{"1s,2ms\n2s,3ms\n", "trace: '@d.csv'", nil, "d.csv:1: the file has several columns"},
@@ -47,6 +52,22 @@ func TestDelayTraceFileIsParsedIntoAListOfDurations(t *testing.T) {
 			if diff := cmp.Diff(tt.want, s.Timeline.Faults[0].Params); diff != "" {
 				t.Errorf("%s: %s", tt.words, diff)
 			}
+		}
+	}
+}
+
+func TestPlanHasThePacketOrderThatATraceIsReplayedWith(t *testing.T) {
+	for words, want := range map[string]string{
+		"": "free", ", interval: 1s": "keep", ", interval: 1s, order: free": "free",
+	} {
+		s, err := Parse([]byte("version: 1\nname: x\ntimeline:\n  faults:\n"+
+			"  - {at: 0s, for: 5s, net.delay: {from: n1, to: n2, trace: '5ms, 9ms'"+words+"}}\n"), "x.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := s.Timeline.Faults[0].resolve(0, plan.Slots{}).Params.String("order"); got != want {
+			t.Errorf("%q: order %s, want %s", words, got, want)
 		}
 	}
 }

@@ -65,7 +65,8 @@ var rateOptionParams = []Param{
 	},
 	{
 		Name: "column", Type: Text, OnlyWith: []string{"trace"},
-		Doc: "the name or number of the column of the `trace` file that holds the rates",
+		Doc: "the name or number of the column of the `trace` file that holds the rates. For `iperf3 --bidir`, " +
+			"it is the direction, `TX` or `RX`",
 	},
 }
 
@@ -73,11 +74,17 @@ var rateOptionParams = []Param{
 // writing @FILE.
 func (t Type) IsTrace() bool { return t == Durations || t == Rates }
 
+var traceIntervalParam = Param{
+	Name: "interval", OnlyWith: []string{"trace"}, Type: Duration, Min: "1ms", Max: "24h",
+	Doc: "replays `trace` by time: each delay applies for this long. It replaces the times in the file, which " +
+		"are the default",
+}
+
 // withTraceOptions adds the trace option parameters to each fault kind that can replay a recorded trace.
 func withTraceOptions(kinds []Kind) []Kind {
 	for i, k := range kinds {
 		if slices.ContainsFunc(k.Params, func(p Param) bool { return p.Type == Durations }) {
-			kinds[i].Params = slices.Concat(k.Params, traceOptionParams)
+			kinds[i].Params = slices.Concat(k.Params, []Param{traceIntervalParam}, traceOptionParams)
 		}
 		if slices.ContainsFunc(k.Params, func(p Param) bool { return p.Type == Rates }) {
 			kinds[i].Params = slices.Concat(k.Params, rateOptionParams, traceOptionParams[len(rateOptionParams):])

@@ -107,7 +107,8 @@ var diskKinds = []Kind{
 			{
 				Name: "trace", Type: Durations, Min: "100us", Max: "60s",
 				Doc: "a list of recorded delays to use instead of `add`. Each operation gets the next delay, " +
-					"and the list repeats when it ends. Write `@FILE` to read the list from a file",
+					"and the list repeats when it ends. Write `@FILE` to read a file. A table with times is " +
+					"replayed by those times",
 			},
 			fileParam, percentParam,
 		},

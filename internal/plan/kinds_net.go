@@ -40,18 +40,15 @@ var netKinds = []Kind{
 			},
 			{
 				Name: "order", Type: Word, Default: "free", Words: []string{"free", "keep"},
-				Doc: "whether jitter may change the order of packets. With `free`, a packet can overtake an " +
-					"earlier one. With `keep`, packets stay in order",
+				Doc: "whether jitter or a trace may change the order of packets. With `free`, a packet can " +
+					"overtake an earlier one. With `keep`, packets stay in order. A trace that is replayed by time " +
+					"has the default `keep`",
 			},
 			{
 				Name: "trace", Type: Durations, Min: "10us", Max: "60s",
 				Doc: "a list of recorded delays to use instead of `add`. Each packet gets the next delay, and " +
-					"the list repeats when it ends. Write `@FILE` to read the list from a file",
-			},
-			{
-				Name: "interval", OnlyWith: []string{"trace"}, Type: Duration, Min: "1ms", Max: "24h",
-				Doc: "replays `trace` by time: each delay applies to all packets for this long, and they stay in " +
-					"order. For the output of ping, the default is its own interval",
+					"the list repeats when it ends. Write `@FILE` to read a file. A file with times is replayed " +
+					"by those times",
 			},
 		},
 	},
@@ -205,9 +202,9 @@ var netKinds = []Kind{
 				Name: "trace", Type: Rates, Min: "8kbit/s", Max: "10Gbit/s",
 				Doc: "a recording of bandwidth over time to use instead of `limit`. The recording repeats when " +
 					"it ends, and packets wait while its rate is 0. Write `@FILE` to read a file that has a time " +
-					"and a rate in each row, or a trace of the network emulator Mahimahi. Only the highest rate " +
-					"in the recording must be within the allowed range. With `queue_time`, the size of the queue " +
-					"is computed from that highest rate",
+					"and a rate in each row, the output of iperf, or a trace of the network emulator Mahimahi. " +
+					"Only the highest rate in the recording must be within the allowed range. With `queue_time`, " +
+					"the size of the queue is computed from that highest rate",
 			},
 			{
 				Name: "queue", DefaultUnless: "queue_time", Type: ByteSize, Default: "256KiB", Min: "3000B",

@@ -21,7 +21,6 @@ func delayImpairment(d fault.Dose) (wire.Impairment, error) {
 		}
 		imp.Trace = wire.EncodeTrace(trace)
 		imp.TraceInterval = d.Duration("interval")
-		imp.Ordered = imp.Ordered || imp.TraceInterval > 0
 	}
 	if imp.Delay <= 0 && imp.Jitter <= 0 && imp.Trace == "" {
 		return imp, fmt.Errorf("net.delay of %v: the delay must be above 0", imp.Delay)

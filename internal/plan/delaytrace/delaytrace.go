@@ -1,37 +1,46 @@
-// Package delaytrace reads files of recorded delays: plain lists, tables that a spreadsheet or a script wrote, fio's
-// latency logs and the output of ping. It reads recorded bandwidths by the same rules. If a file is ambiguous, it
-// returns an error that names the line and the option that resolves the ambiguity.
+// Package delaytrace reads recordings of delays and of bandwidths: lists, tables that a spreadsheet or a script wrote,
+// fio's latency logs, Mahimahi's traces, and the output of ping and iperf. [Read] turns each of them into samples, and
+// [Recording.Delays] and [Recording.Rates] turn those into what a fault replays. If a file is ambiguous, the error
+// names the line and a remedy.
 package delaytrace
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf16"
+	"unicode"
 	"unicode/utf8"
+
+	"brownout/internal/textfile"
 )
 
 // Options resolve ambiguities in a file. The fields are named like the fault's parameters. An empty field is detected
 // from the file.
 type Options struct {
-	Unit    string // unit of bare numbers: ns, us, ms or s, or a bit rate
-	Column  string // the column to read: a name from the header, a number from 1, or "all" for every cell
-	Decimal string // the decimal separator: "point" or "comma"
+	Unit     string        // unit of bare numbers: ns, us, ms or s, or a bit rate
+	Column   string        // the column to read: a name from the header, a number from 1, or "all" for every cell
+	Decimal  string        // the decimal separator: "point" or "comma"
+	Interval time.Duration // the time between two rows or requests, which replaces the times in the file
 }
 
-// A Trace holds the delays of a file, in file order.
-type Trace struct {
-	Delays []time.Duration
-	Lines  []int  // line number of each delay, from 1
-	Source string // the part of the file that was read, such as "column 2"; "" if there was no choice
+// A Sample is one recorded value.
+type Sample struct {
+	At    time.Duration // since the first sample; 0 if the recording has no times
+	Value float64       // a delay in ns, or a rate in bit/s
+	Line  int           // from 1
+}
 
-	// These are set for the output of ping: the time between two requests, and the number of each delay's request.
-	Interval time.Duration
-	requests []int
+// A Recording holds at least one sample. Samples with times are sorted, and no two have the same time.
+type Recording struct {
+	Samples []Sample
+	Source  string // what was read and what was assumed, such as "column 2"; "" if there was no choice
+
+	file     string
+	isTimed  bool
+	interval time.Duration // if known, each time is a multiple of it
+	lostTail int           // the number of intervals without a sample that follow the last sample's interval
 }
 
 // An Error reports a line that cannot be parsed.
@@ -50,57 +59,62 @@ type line struct {
 	text   string
 }
 
-// Read parses data, the contents of the file called name, as a trace of delays. Any error is an [*Error].
-func Read(name string, data []byte, o Options) (Trace, error) {
-	lines := decodeContentLines(data)
-	var t Trace
-	var err *Error
-	switch {
-	case len(lines) == 0:
-		err = &Error{Line: 1, Msg: "the file has no delays", Hint: delayFormatHint}
-	case slices.ContainsFunc(lines, func(l line) bool { return pingReplyPattern.MatchString(l.text) }):
-		t, err = readPing(lines)
-	default:
-		t, err = readTable(name, lines, o)
+var lineEndReplacer = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "")
+
+// Read parses data, the contents of the file called name, as a recording of q. Any error is an [*Error].
+func Read(name string, data []byte, q *Quantity, o Options) (Recording, error) {
+	text := lineEndReplacer.Replace(string(textfile.Decode(data)))
+	r, err := readAnyFormat(name, text, q, o)
+	if err == nil {
+		r.file = name
+		r.Source = strings.ToValidUTF8(r.Source, "?")
+		return r, nil
 	}
-	if err != nil {
-		err.File = name
-		return Trace{}, err
+
+	err.File = name
+	if failed := strings.Split(text, "\n")[err.Line-1]; !utf8.ValidString(failed) || strings.Contains(failed, "\x00") {
+		err.Msg = strings.ToValidUTF8(err.Msg, "?") + "; the line is not UTF-8"
+		err.Hint = strings.TrimSuffix(textfile.Remedy+", or "+strings.ToValidUTF8(err.Hint, "?"), ", or ")
 	}
-	return t, nil
+	return Recording{}, err
 }
 
-const delayFormatHint = "write one duration with its unit on each line, as in 5ms"
+func readAnyFormat(name, text string, q *Quantity, o Options) (Recording, *Error) {
+	lines := contentLines(text)
+	if len(lines) == 0 {
+		return Recording{}, &Error{Line: 1, Msg: "the file has no " + q.noun + "s", Hint: q.formatHint}
+	}
 
-func (t *Trace) add(d time.Duration, line int) {
-	t.Delays = append(t.Delays, d)
-	t.Lines = append(t.Lines, line)
-}
-
-// decodeContentLines returns the lines of data without comments and empty lines. It accepts any line ending, and
-// decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1.
-func decodeContentLines(data []byte) (out []line) {
-	var text string
+	isPing := slices.ContainsFunc(lines, isPingReply)
+	isJSON := isIperfJSON(text)
+	isIperf := isJSON || slices.ContainsFunc(lines, isIperfRow)
 	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe")):
-		text = decodeUTF16(data, binary.LittleEndian)
-	case bytes.HasPrefix(data, []byte("\xfe\xff")):
-		text = decodeUTF16(data, binary.BigEndian)
-	case utf8.Valid(data):
-		text = string(data)
-	default:
-		runes := make([]rune, len(data))
-		for i, b := range data {
-			runes[i] = rune(b)
+	case isPing && q == Delay:
+		return readPing(lines, o.Interval)
+	case isJSON && q == Rate:
+		return readIperfJSON(text, o.Column)
+	case isIperf && q == Rate:
+		return readIperfText(lines, o.Column)
+	case isPing || isIperf:
+		return Recording{}, &Error{
+			Line: lines[0].number,
+			Msg:  "the file has no " + q.noun + "s",
+			Hint: "replay the output of ping with net.delay, and that of iperf with net.rate",
 		}
-		text = string(runes)
+	case q == Rate && o == Options{} && isMahimahi(lines):
+		return readMahimahi(lines)
 	}
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "").Replace(text)
+	return readTable(name, lines, q, o)
+}
+
+// contentLines returns the lines of text without comments, empty rows and rules.
+func contentLines(text string) (out []line) {
+	isContent := func(r rune) bool { return !unicode.IsSpace(r) && !strings.ContainsRune(",;\"|+=-`", r) }
 	for i, s := range strings.Split(text, "\n") {
 		if at := commentStartPattern.FindStringIndex(s); at != nil && !spreadsheetErrorPattern.MatchString(s[at[0]:]) {
 			s = s[:at[0]]
 		}
-		if strings.Trim(s, " \t\u00a0,;\"") != "" && !strings.HasPrefix(s, "sep=") {
+		if strings.ContainsFunc(s, isContent) && !strings.HasPrefix(s, "sep=") {
 			out = append(out, line{i + 1, s})
 		}
 	}
@@ -112,10 +126,12 @@ var (
 	spreadsheetErrorPattern = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // a spreadsheet's error value, such as #DIV/0!
 )
 
-func decodeUTF16(data []byte, order binary.ByteOrder) string {
-	units := make([]uint16, len(data)/2)
-	for i := range units {
-		units[i] = order.Uint16(data[2*i:])
+// withSingleSpaces returns a line of a program's output with one space between its words.
+func withSingleSpaces(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// note adds an assumption to the source.
+func (r *Recording) note(text string) {
+	if text != "" {
+		r.Source = strings.TrimPrefix(r.Source+", "+text, ", ")
 	}
-	return string(utf16.Decode(units))
 }

@@ -27,35 +27,54 @@ var rateFileCases = []struct {
 		twoStepRateTrace,
 	},
 	{"0ms,1Mbit/s\n50ms,3Mbit/s\n100ms,0\n", Options{}, "0s 2Mbit/s, 100ms 0bit/s"},
+	{"t,Mbps\n3,0.5\n0,10\n", Options{}, twoStepRateTrace},
+	{"t Mbps\n0 10\n3 0,5\n", Options{}, twoStepRateTrace},
+	{"t,Mbps\n0,10\n3,10\n3,0.5\n", Options{}, twoStepRateTrace},
+	{"time,rate_kbit/s\n01.03.2024 10:00:00,10000\n01.03.2024 10:00:03,500\n", Options{}, twoStepRateTrace},
+	{"10Mbit/s,0s,a\n500kbit/s,3s,b\n", Options{}, twoStepRateTrace},
+	{iperf2Text, Options{}, twoStepRateTrace},
+	{iperf2CSV, Options{}, twoStepRateTrace},
+	{iperfEvents, Options{}, twoStepRateTrace},
+	{iperfEvents[:len(iperfEvents)-9], Options{}, "f:5: iperf3's JSON is invalid"},
+	{`{"start":{},"intervals":[],"end":{},"error":"refused"}`, Options{}, "f:1: iperf reports no interval"},
+	{linuxPingOutput, Options{}, "f:1: the file has no rates"},
 	{"1\n", Options{}, "0s 12Mbit/s"},
 	{"0\n5\n5\n100\n300\n", Options{}, "0s 480kbit/s, 100ms 0bit/s, 200ms 120kbit/s"},
 	{"t,Mbps\n45429.5,1\n45429.6,2\n", Options{}, `f:2: "45429.5" may be seconds or`},
 	{"10\n1\n", Options{}, "f:2: the time is before"},
 	{"0,10\n3,1\n", Options{}, `f:1: "10" has no unit`},
-	{"t,Mbps\n0,10\n0,1\n", Options{}, `f:3: the time "0" does not follow`},
+	{"t,Mbps\n0,10\n0,1\n", Options{}, "f:3: all rows have the same time"},
 	{"t,Mbps\n0,10\n3,\n", Options{}, "f:3: the rate is missing"},
-	{"t,Mbps\n0,-1\n", Options{}, `f:2: "-1" is not a rate`},
+	{"t,Mbps\n0,-1\n", Options{}, `f:2: "-1" is negative`},
 	{"t,Mbps\n0,1\n", Options{Unit: "kbit/s"}, `f:1: the header "Mbps" contradicts`},
 	{"t,rx Mbps,tx Mbps\n0,1,2\n", Options{}, "f:1: the file has several columns"},
 }
 
+func readRates(text string, o Options) (plan.RateTrace, error) {
+	r, err := Read("f", []byte(text), Rate, o)
+	if err != nil {
+		return nil, err
+	}
+	return r.Rates()
+}
+
 func TestReadRatesParsesBandwidthTablesAndRejectsInvalidRows(t *testing.T) {
 	for _, tt := range rateFileCases {
-		trace, _, err := ReadRates("f", []byte(tt.text), tt.o)
+		trace, err := readRates(tt.text, tt.o)
 		if (err == nil && trace.String() != tt.want) || (err != nil && !strings.HasPrefix(err.Error(), tt.want)) {
 			t.Errorf("%q: %v, %v; want %s", tt.text, trace, err, tt.want)
 		}
 	}
 }
 
-// FuzzReadRates checks that each trace that ReadRates returns survives formatting and parsing, and that each of its
+// FuzzReadRates checks that each trace that is read survives formatting and parsing, and that each of its
 // steps is active again one period later.
 func FuzzReadRates(f *testing.F) {
 	for _, tt := range rateFileCases {
 		f.Add(tt.text, tt.o.Unit)
 	}
 	f.Fuzz(func(t *testing.T, text, unit string) {
-		trace, _, err := ReadRates("f", []byte(text), Options{Unit: unit})
+		trace, err := readRates(text, Options{Unit: unit})
 		if err != nil {
 			return
 		}

@@ -7,9 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 )
 
 // A cell is one value of a table.
@@ -33,74 +31,57 @@ func (r row) cellAt(column int) string {
 
 // hasOnlyUnits reports whether the row holds only units. Some tables have such a row below their header.
 func (r row) hasOnlyUnits() bool {
-	return !slices.ContainsFunc(r.cells, func(c string) bool {
-		return c != "" && !isRateUnit(c) && lookupTimeUnit(strings.Trim(c, "()[]")) == 0
-	})
+	return !slices.ContainsFunc(r.cells, func(c string) bool { return c != "" && !isUnit(c) })
+}
+
+func (r row) isNote() bool { return len(r.cells) == 1 && !valueStartPattern.MatchString(r.cells[0]) }
+
+// hasOnlyValues reports whether the row holds a number, and otherwise only numbers and timestamps.
+func (r row) hasOnlyValues() bool {
+	isLabel := func(c string) bool { return c != "" && !isNumber(c) && !isTimestamp(c) }
+	return slices.ContainsFunc(r.cells, isNumber) && !slices.ContainsFunc(r.cells, isLabel)
+}
+
+// namesColumnOf reports whether the row holds only names, and one of them is that of a column of q.
+func (r row) namesColumnOf(q *Quantity) bool {
+	isNamed := func(c string) bool { return q.isColumn(c) || q.unitOfColumn(c) != 0 }
+	return slices.ContainsFunc(r.cells, isNamed) && !slices.ContainsFunc(r.cells, valueStartPattern.MatchString)
 }
 
 var summaryLabelPattern = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|average|avg|mean|median|min|max):?$`)
 
 // A table holds a file's data rows and its header, which is the last row of names above the data.
 type table struct {
+	quantity  *Quantity
 	delimiter string // "" if the columns are separated by white space
 	header    row
 	rows      []row
 }
 
-// readTable reads one column of a table, or a list on one line.
-func readTable(name string, lines []line, o Options) (Trace, *Error) {
-	t := parseTable(lines, detectDelimiter(lines, o))
+// splitTable returns a table that has at least one row.
+func splitTable(lines []line, q *Quantity, o Options) (table, *Error) {
+	t := parseTable(lines, detectDelimiter(lines, o), q)
 	if len(t.rows) == 0 {
-		return Trace{}, &Error{
-			Line: lines[0].number, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text),
-			Hint: delayFormatHint,
-		}
+		msg := fmt.Sprintf("%.40q is not a %s", lines[0].text, q.noun)
+		return t, &Error{Line: lines[0].number, Msg: msg, Hint: q.formatHint}
 	}
-	if t.commasMayBeDecimal() && o.Column == "" && o.Decimal == "" {
-		if len(t.header.cells) != 1 || (!isDelayColumn(t.header.cells[0]) && timeUnitOfColumn(t.header.cells[0]) == 0) {
+
+	if q == Delay && o.Column == "" && o.Decimal == "" && t.commasMayBeDecimal() {
+		if len(t.header.cells) != 1 || !t.header.namesColumnOf(q) {
 			r := t.rows[slices.IndexFunc(t.rows, func(r row) bool { return len(r.cells) > 1 })]
-			return Trace{}, &Error{
-				Line: r.line, Msg: fmt.Sprintf("%.40q may be one number or two columns", strings.Join(r.cells, ",")),
+			return t, &Error{
+				Line: r.line,
+				Msg:  fmt.Sprintf("%.40q may be one number or two columns", strings.Join(r.cells, ",")),
 				Hint: "write decimal: comma for one number, or column: 2 for the second column, beside trace",
 			}
 		}
-		t = parseTable(lines, "") // the header names a single column, so the commas are decimal commas
+		t = parseTable(lines, "", q) // the header names a single column, so the commas are decimal commas
 	}
-	var out Trace
-	if err := t.rejectSummaryRows("delay"); err != nil {
-		return out, err
-	}
-	unit := lookupTimeUnit(o.Unit)
-	if t.isFioLog() && o.Column == "" {
-		if err := checkFioName(name, t.rows[0].line); err != nil {
-			return out, err
-		}
-		o.Column = "2"
-		unit = cmp.Or(unit, time.Nanosecond)
-		out.Source = "latencies of fio"
-	}
-	cells, title, source, err := t.selectDelayCells(o.Column)
-	if err != nil {
-		return out, err
-	}
-	out.Source = cmp.Or(out.Source, source)
-	headerUnit := timeUnitOfColumn(title)
-	if headerUnit != 0 && unit != 0 && headerUnit != unit {
-		return out, t.unitConflictError(title, o.Unit)
-	}
-	mark, err := detectDecimalMark(cells, t.delimiter, o.Decimal)
-	if err != nil {
-		return out, err
-	}
-	for _, c := range cells {
-		d, err := parseCell(c, mark, cmp.Or(headerUnit, unit))
-		if err != nil {
-			return out, err
-		}
-		out.add(d, c.line)
-	}
-	return out, nil
+	return t, t.rejectSummaryRows(q.noun)
 }
+
+// spacedColumnsPattern matches a row with spaces between its columns, in which a comma is a decimal comma.
+var spacedColumnsPattern = regexp.MustCompile(`^ *[0-9.:]+(,[0-9]+)?\pL*( +[0-9]+(,[0-9]+)?( ?[\pL/]+)?)+ *$`)
 
 var quotedTextPattern = regexp.MustCompile(`"[^"]*"`)
 
@@ -115,6 +96,9 @@ func detectDelimiter(lines []line, o Options) string {
 				continue
 			}
 			withDigits++
+			if d == "," && spacedColumnsPattern.MatchString(l.text) {
+				continue
+			}
 			if strings.Contains(quotedTextPattern.ReplaceAllString(strings.Trim(l.text, " \t"), "x"), d) {
 				withDelimiter++
 			}
@@ -128,11 +112,13 @@ func detectDelimiter(lines []line, o Options) string {
 }
 
 // parseTable splits the lines into cells. Rows above the first data row are titles, and the last title is the header.
-func parseTable(lines []line, delimiter string) table {
-	t := table{delimiter: delimiter}
-	for _, l := range lines {
+func parseTable(lines []line, delimiter string, q *Quantity) table {
+	t := table{quantity: q, delimiter: delimiter}
+	for _, l := range skipTitles(lines, delimiter, q) {
 		r := row{l.number, splitCells(l.text, delimiter)}
 		switch {
+		case len(r.cells) == 0:
+		case len(t.rows) > 0 && slices.Equal(r.cells, t.header.cells): // two files were joined
 		case len(t.rows) > 0 || t.isDataRow(r, l.text):
 			t.rows = append(t.rows, r)
 		case len(r.cells) <= len(t.header.cells) && r.hasOnlyUnits():
@@ -143,15 +129,40 @@ func parseTable(lines []line, delimiter string) table {
 			t.header = r
 		}
 	}
+
+	// Below several columns, a single cell of words is a note.
+	for n := len(t.rows); n > 1 && delimiter != "" && len(t.header.cells) > 1 && t.rows[n-1].isNote(); n-- {
+		t.rows = t.rows[:n-1]
+	}
 	if delimiter == "" && len(t.rows) > 0 && len(t.rows[0].cells) == 1 && t.header.cells != nil {
 		t.header.cells = []string{strings.Join(t.header.cells, " ")}
 	}
 	return t
 }
 
+// skipTitles returns the lines from the widest row that names a column of q, if that is above the values. A title such
+// as "Exported,2024-05-17" could otherwise pass for a data row.
+func skipTitles(lines []line, delimiter string, q *Quantity) []line {
+	const maxTitleRows = 50
+	start, width := 0, 0
+	for i, l := range lines[:min(len(lines), maxTitleRows)] {
+		r := row{l.number, splitCells(l.text, delimiter)}
+		if r.hasOnlyValues() && (width > 0 || len(r.cells) > 1 || delimiter == "") {
+			break
+		}
+		if len(r.cells) > width && r.namesColumnOf(q) && !r.hasOnlyUnits() {
+			start, width = i, len(r.cells)
+		}
+	}
+	return lines[start:]
+}
+
 // isDataRow reports whether r is a data row and not a title. A number in the middle of a line of words does not make
 // the line a data row.
 func (t table) isDataRow(r row, text string) bool {
+	if t.delimiter == "" && t.header.namesColumnOf(t.quantity) && clockPattern.MatchString(text) {
+		return true // a timestamp may begin with a word
+	}
 	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
 		return valueStartPattern.MatchString(r.cellAt(0)) || (len(r.cells) == 2 && numberWithUnitPattern.MatchString(r.cellAt(1)) &&
 			timeUnitOfColumn(strings.TrimLeft(r.cellAt(1), "0123456789.,")) != 0)
@@ -176,8 +187,7 @@ func splitCells(text, delimiter string) (cells []string) {
 	for _, f := range fields {
 		f = strings.TrimSpace(f)
 		last := len(cells) - 1
-		afterNumber := (last >= 0 && lookupTimeUnit(f) != 0 && numberWithUnitPattern.MatchString(cells[last]+f)) ||
-			(last >= 0 && isRateUnit(f) && numberWithUnitPattern.MatchString(cells[last]))
+		afterNumber := last >= 0 && isUnit(f) && isNumber(cells[last]+f)
 		if afterNumber || (last >= 0 && delimiter == "" && strings.IndexAny(f, "([") == 0) {
 			cells[last] += " " + f
 		} else {
@@ -197,7 +207,7 @@ var (
 
 // commasMayBeDecimal reports whether every comma between two cells could also be a decimal comma.
 func (t table) commasMayBeDecimal() bool {
-	if t.delimiter != "," || len(t.header.cells) > 1 {
+	if t.delimiter != "," || len(t.header.cells) > 1 || unixTimePattern.MatchString(t.rows[0].cellAt(0)) {
 		return false
 	}
 	pairs := 0
@@ -246,46 +256,6 @@ func checkFioName(name string, line int) *Error {
 	}
 }
 
-var delayColumnWordPattern = regexp.MustCompile(`^([cs]?lat|laten.*|delays?|rtt|duration|elapsed|took|await|response)$`)
-
-// isDelayColumn reports whether a column's name indicates that it holds delays.
-func isDelayColumn(name string) bool {
-	return slices.ContainsFunc(splitIntoWords(name), delayColumnWordPattern.MatchString)
-}
-
-// selectDelayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source]. want is
-// the value of [Options.Column].
-func (t table) selectDelayCells(want string) (cells []cell, title, source string, err *Error) {
-	if want == "all" || (want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1) {
-		for _, r := range t.rows {
-			for _, text := range r.cells {
-				if text != "" {
-					cells = append(cells, cell{r.line, text})
-				}
-			}
-		}
-		if len(t.header.cells) == 1 {
-			title = t.header.cells[0]
-		}
-		return cells, title, "", nil
-	}
-	used, err := t.findUsedColumns("; for a list over several lines write column: all beside trace")
-	if err != nil {
-		return nil, "", "", err
-	}
-	i, err := t.selectColumn(want, used, "delay", isDelayColumn)
-	if err != nil {
-		if want == "" && t.header.cells == nil {
-			err.Hint += ", or column: all for a list over several lines"
-		}
-		return nil, "", "", err
-	}
-	if len(used) > 1 {
-		source = fmt.Sprintf("column %.40s", cmp.Or(t.header.cellAt(i), strconv.Itoa(i+1)))
-	}
-	return t.cellsInColumn(i), t.header.cellAt(i), source, nil
-}
-
 func (t table) cellsInColumn(column int) (cells []cell) {
 	for _, r := range t.rows {
 		cells = append(cells, cell{r.line, r.cellAt(column)})
@@ -294,8 +264,13 @@ func (t table) cellsInColumn(column int) (cells []cell) {
 }
 
 // findUsedColumns returns the indexes of the non-empty columns. It clears t's header if the header is only a title. It
-// returns an error if a row has too many columns; hint is additional advice for that error.
-func (t *table) findUsedColumns(hint string) (used []int, _ *Error) {
+// returns an error if a row has too many columns.
+func (t *table) findUsedColumns() (used []int, _ *Error) {
+	hint := "give all lines the same columns"
+	if t.quantity == Delay {
+		hint += "; for a list over several lines write column: all beside trace"
+	}
+
 	width := len(t.rows[0].cells)
 	if len(t.header.cells) > 1 {
 		width = len(t.header.cells)
@@ -305,7 +280,7 @@ func (t *table) findUsedColumns(hint string) (used []int, _ *Error) {
 			return nil, &Error{
 				Line: r.line, Msg: fmt.Sprintf("the line has %d columns, and those before it have %d", len(r.cells),
 					width),
-				Hint: "give all lines the same columns" + hint,
+				Hint: hint,
 			}
 		}
 	}
@@ -332,38 +307,4 @@ func (t table) rejectSummaryRows(noun string) *Error {
 		}
 	}
 	return nil
-}
-
-func (t table) unitConflictError(title, unit string) *Error {
-	return &Error{
-		Line: t.header.line, Msg: fmt.Sprintf("the header %.40q contradicts unit: %s", title, unit),
-		Hint: "remove unit, or correct the header",
-	}
-}
-
-// selectColumn returns the index of the column whose name or number is want. If want is empty, it returns the only used
-// column, or else the only column whose name satisfies matches. noun describes the column in errors.
-func (t table) selectColumn(want string, used []int, noun string, matches func(name string) bool) (int, *Error) {
-	var found []int
-	var names []string
-	for _, i := range used {
-		name := t.header.cellAt(i)
-		if (want == "" && (len(used) == 1 || matches(name))) || want == strconv.Itoa(i+1) ||
-			(want != "" && strings.EqualFold(want, name)) {
-			found = append(found, i)
-		}
-		names = append(names, fmt.Sprintf("%d (%.30s)", i+1, cmp.Or(name, t.rows[0].cellAt(i))))
-	}
-	if len(found) == 1 {
-		return found[0], nil
-	}
-	err := &Error{
-		Line: cmp.Or(t.header.line, t.rows[0].line),
-		Msg:  "the file has several columns, and none is identified as the " + noun,
-		Hint: "write column: with one of " + strings.Join(names[:min(len(names), 10)], ", ") + " beside trace",
-	}
-	if want != "" {
-		err.Msg = fmt.Sprintf("%d columns match column: %.40s", len(found), want)
-	}
-	return 0, err
 }

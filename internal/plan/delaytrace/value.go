@@ -2,12 +2,11 @@ package delaytrace
 
 import (
 	"fmt"
-	"math"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 )
 
 // timeUnitsByName maps the names of time units, in lower case and singular, to their durations.
@@ -33,7 +32,7 @@ var camelCaseBoundary = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
 // splitIntoWords splits a column's name into lower-case words: "p99Latency_ms" becomes p99, latency and ms.
 func splitIntoWords(name string) []string {
 	return strings.FieldsFunc(strings.ToLower(camelCaseBoundary.ReplaceAllString(name, "$1 $2")), func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '/' && r != '\''
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '/' && r != '\'' && r != utf8.RuneError
 	})
 }
 
@@ -47,8 +46,8 @@ func timeUnitOfColumn(name string) time.Duration {
 
 var (
 	// numberWithUnitPattern captures a cell's number and its unit. Spaces and apostrophes may separate thousands.
-	numberWithUnitPattern = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
-		`[ \x{a0}\x{202f}]*(\pL*)$`)
+	numberWithUnitPattern = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*` +
+		`(?:[eE][+-]?[0-9]+)?)[ \x{a0}\x{202f}]*(\pL[\pL/_ ]*)?$`)
 	digitGroupRemover = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
 	// thousandsPatterns maps a thousands separator, "," or ".", to a pattern for the numbers that may be using it.
 	thousandsPatterns = map[string]*regexp.Regexp{
@@ -59,6 +58,15 @@ var (
 	// valueStartPattern matches a cell that is meant to be a value, even if the value is invalid.
 	valueStartPattern = regexp.MustCompile(`^[-+−<>~]?[.,]?[0-9]|^#[A-Z]|^(?i:nan|n/a|null|inf)$`)
 )
+
+// isNumber reports whether a cell holds a number, with or without a unit.
+func isNumber(text string) bool {
+	m := numberWithUnitPattern.FindStringSubmatch(text)
+	return m != nil && (m[2] == "" || isUnit(m[2])) && !dottedDatePattern.MatchString(text)
+}
+
+// dottedDatePattern matches a date such as 17.05.2024, which would otherwise pass for a number.
+var dottedDatePattern = regexp.MustCompile(`^[0-9]{1,4}\.[0-9]{1,2}\.[0-9]{1,4}$`)
 
 // detectDecimalMark returns the decimal separator of a column, "." or ",". A number such as 1,234 is ambiguous, and the
 // first such cell is an error unless another cell reveals the separator. 1.234 counts as ambiguous only in files
@@ -100,40 +108,6 @@ func detectDecimalMark(cells []cell, delimiter, option string) (string, *Error) 
 	return ".", nil
 }
 
-// parseCell parses a cell as a delay. mark is the decimal separator. unit applies to a number without a unit, and is 0
-// if no unit is known.
-func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) {
-	fail := func(hint, format string, args ...any) (time.Duration, *Error) {
-		return 0, &Error{Line: c.line, Msg: fmt.Sprintf(format, args...), Hint: hint}
-	}
-	if c.text == "" {
-		return fail("fill it in, or remove the line", "the delay is missing")
-	}
-	m := numberWithUnitPattern.FindStringSubmatch(c.text)
-	if m == nil || (m[2] != "" && lookupTimeUnit(m[2]) == 0) {
-		// accept Go's compound durations, such as 1m0.5s
-		if d, err := time.ParseDuration(c.text); err == nil && d >= 0 && mark == "." {
-			return d, nil
-		}
-		return fail(delayFormatHint+"; a comment starts with #", "%.40q is not a duration", c.text)
-	}
-	digits, mixed := normalizeNumber(c, m[1], mark)
-	if mixed != nil {
-		return 0, mixed
-	}
-	if m[2] != "" {
-		unit = lookupTimeUnit(m[2])
-	}
-	if unit == 0 && digits != "0" {
-		return fail("write unit: ms (or ns, us, s) beside trace, or "+delayFormatHint, "%.40q has no unit", c.text)
-	}
-	d, err := parseInUnit(digits, unit)
-	if err != nil {
-		return fail("", "%v", err)
-	}
-	return d, nil
-}
-
 // normalizeNumber rewrites the digits of a cell with a decimal point and without thousands separators.
 func normalizeNumber(c cell, digits, mark string) (string, *Error) {
 	digits = digitGroupRemover.Replace(digits)
@@ -146,19 +120,4 @@ func normalizeNumber(c cell, digits, mark string) (string, *Error) {
 		}
 	}
 	return strings.Replace(digits, ",", ".", 1), nil
-}
-
-// parseInUnit converts a decimal number in the given unit to a duration.
-func parseInUnit(digits string, unit time.Duration) (time.Duration, error) {
-	v, err := strconv.ParseFloat(digits, 64)
-	v *= float64(unit)
-	switch {
-	case err != nil:
-		return 0, fmt.Errorf("%.40q is not a number", digits)
-	case v < 0:
-		return 0, fmt.Errorf("%.40s is negative", digits)
-	case v >= math.MaxInt64:
-		return 0, fmt.Errorf("%.40s is too large for a delay", digits)
-	}
-	return time.Duration(math.Round(v)), nil
 }
