@@ -61,6 +61,9 @@ type readWriteMatcher struct {
 	candidateWrites  [][][]int32
 	firstAlternative []int32 // for each solver query, the solver's number for its first alternative
 	queryByOp        []int32 // for each of ops, the index of its solver query, or -1 if it has none
+
+	// order holds the IDs of the linearization that decide found. It is nil if a cas returned no value.
+	order []int64
 }
 
 // newReadWriteMatcher lists the candidate writes of each read in a part of a key's history. applicable is false if this
@@ -85,10 +88,12 @@ func (wm *readWriteMatcher) decide(stop func() bool) (v Verdict, applicable bool
 		}
 		k := wm.withUniqueValues()
 		e := &blockEngine{ops: k.ops, collectAll: true}
-		r := e.decide(k, wm.hasCASWithoutResult())
+		r := e.decide(k, true)
 		switch r.verdict {
 		case OK:
-			if wm.hasCASWithoutResult() && !wm.canLinearizeRejectedCAS(k.ops, r.linearization) {
+			if !wm.hasCASWithoutResult() {
+				wm.recordOrder(r.linearization)
+			} else if !wm.canLinearizeRejectedCAS(k.ops, r.linearization) {
 				return Unknown, false
 			}
 			return OK, true
@@ -107,6 +112,14 @@ func (wm *readWriteMatcher) decide(stop func() bool) (v Verdict, applicable bool
 		// Forbid only after all combinations are collected, because forbid undoes the solver's current choices.
 		for _, f := range forbidden {
 			wm.solver.forbid(f)
+		}
+	}
+}
+
+func (wm *readWriteMatcher) recordOrder(linearization []int32) {
+	for _, i := range linearization {
+		if isInitialValue := int(i) == len(wm.segment.ops); !isInitialValue {
+			wm.order = append(wm.order, wm.ops[i].ID)
 		}
 	}
 }
@@ -375,13 +388,17 @@ func (wi *writeIndex) candidateSequences(i int32, found *string) (sequences [][]
 }
 
 // sortByLikelihood sorts the candidate write sequences of a read by how long their value must have lasted for the read
-// to observe it. The shortest time comes first, because it constrains the other operations least.
+// to observe it. The shortest time comes first, because it constrains the other operations least. A write with an
+// unknown outcome comes last, because a much later read may need it.
 func (wi *writeIndex) sortByLikelihood(reader *op, sequences [][]int32) {
 	minLifetime := func(writes []int32) float64 {
 		if len(writes) == 0 {
 			return float64(reader.Call) - math.MinInt64
 		}
 		o := &wi.ops[writes[len(writes)-1]]
+		if o.ret == timeNever {
+			return math.Inf(1)
+		}
 		return float64(max(o.Call, reader.Call)) - float64(min(o.ret, reader.ret))
 	}
 	if len(sequences) > 1 {

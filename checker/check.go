@@ -21,7 +21,8 @@
 // segments where no operation is in flight and the state is known (cut.go). It then remains to match reads to writes.
 // For an append-only key, the longest list gives the match (list.go). For other keys, the block engine tests candidate
 // matches (assign.go, choice.go), alternating with porcupine's search (porcupine.go) within a time and memory budget.
-// If the budget runs out, the verdict is Unknown with a reason, never a pass. explain.go describes conflicts.
+// Both take a long segment in short steps (stepwise.go). If the budget runs out, the verdict is Unknown with a reason,
+// never a pass. explain.go describes conflicts.
 //
 // porcupine also checks each key by itself, as far as a small budget lasts (engines.go). If the two engines disagree, one
 // of them has a defect, and the key is undecided.
@@ -69,7 +70,8 @@ type Options struct {
 	Explain time.Duration // the wall time limit for explaining conflicts and shrinking them; default 5 s
 	Engine  Engine        // default [BothEngines]
 
-	stop stopPoint
+	stop  stopPoint
+	steps stepSize
 }
 
 // Names returns an operation's name in the terms of the tool that recorded it.
@@ -282,7 +284,7 @@ type fastValidator struct {
 	pageNumber    int64                                 // the page number of currentPage
 	currentPage   *[bitmapWordsPerPage]uint64           // the page of the previous ID, which usually holds the next ID too
 	lastOps       []clientLastOp                        // each client's previous operation, indexed by client number
-	sparseLastOps map[int]clientLastOp                  // like lastOps, for client numbers from minSparseClient on
+	sparseLastOps map[int]clientLastOp                  // like lastOps, for negative numbers and those from minSparseClient on
 	opCount       int                                   // a lower bound on the number of operations in the history
 
 	// backToBack holds the clients that called an operation at the instant at which their previous operation returned.
@@ -313,7 +315,7 @@ func (v *fastValidator) acceptAt(i int) bool { return v.accept(&v.ops[i]) }
 
 // accept processes the next operation. It returns false if the operation may break a rule.
 func (v *fastValidator) accept(o *history.Op) bool {
-	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || isOtherWorkload(o) {
+	if o.ID < 0 || o.Return < o.Call || isOtherWorkload(o) {
 		return false
 	}
 	at := o.ID / (64 * bitmapWordsPerPage)
@@ -335,7 +337,8 @@ func (v *fastValidator) accept(o *history.Op) bool {
 	}
 	v.currentPage[word] |= bit
 	var last clientLastOp
-	if now := (clientLastOp{o.Return, true, o.Outcome == history.Unknown}); o.Client >= minSparseClient {
+	now := clientLastOp{o.Return, true, o.Outcome == history.Unknown}
+	if o.Client < 0 || o.Client >= minSparseClient {
 		last = v.sparseLastOps[o.Client]
 		v.sparseLastOps[o.Client] = now
 	} else {
@@ -692,17 +695,17 @@ func checkKeyByTimes(k *keyHistory, limit *checkBudget) keyResult {
 	for _, p := range splitIntoSegments(kept, minSegmentOps) {
 		a.numSegments++
 		a.longestSegmentOps = max(a.longestSegmentOps, len(p.ops))
-		v, why, searched := decideSegment(p, limit, limit.deadline)
+		d, searched := decideSegment(p, limit, limit.deadline)
 		a.withoutSearch = a.withoutSearch && !searched
-		switch v {
+		switch d.verdict {
 		case Illegal:
 			a.verdict = Illegal
-			a.conflict, _ = shrinkCounterexample(k, p, limit)
+			a.conflict, _ = shrinkCounterexample(k, d.illegal, limit)
 			a.conflict.Core = buildConflictCore(a.conflict.Ops, kept, k.failedOps, values, limit)
 			return a
 		case Unknown:
 			a.verdict = Unknown
-			a.undecidedReason = describeUndecided(why, p)
+			a.undecidedReason = describeUndecided(d.why, p)
 			if limit.exhausted() {
 				return a
 			}

@@ -76,7 +76,7 @@ func dropRedundantWriters(counterexample []op, ids []int64, l *checkBudget) []op
 			continue
 		}
 		rest := slices.Delete(slices.Clone(counterexample), i, i+1)
-		if v, _, _ := decideSegment(segment{ops: rest}, l, until); v == Illegal {
+		if d, _ := decideSegment(segment{ops: rest}, l, until); d.verdict == Illegal {
 			counterexample = rest
 		}
 	}

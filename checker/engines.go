@@ -55,7 +55,7 @@ const maxDisagreements = 3
 // checks as many keys as a fast one.
 const (
 	maxCrossCheckWork   = 60_000_000            // for a whole history: about two seconds
-	maxQuickSearchWork  = maxCrossCheckWork / 4 // for one segment, so that a hard key leaves time for the others
+	maxQuickSearchWork  = maxCrossCheckWork / 4 // for one search, so that a hard key leaves time for the others
 	maxQuickSearchBytes = 64 << 20
 	workPerOp           = 60  // the cost of preparing an operation for the search
 	workPerSearch       = 400 // the fixed cost of a call of porcupine
@@ -110,8 +110,8 @@ func (c *crossCheck) canAfford(n int) bool {
 	return c.engine == Porcupine || (c.engine == BothEngines && int64(n)*workPerOp <= c.workLeft)
 }
 
-// askPorcupine decides a key without the block engine. It only prunes unknown writes and cuts the key into segments,
-// neither of which can change the verdict.
+// askPorcupine decides a key without the block engine. It only prunes unknown writes, and divides the key into
+// segments and steps, none of which can change the verdict.
 func (c *crossCheck) askPorcupine(k *keyHistory) (r porcupineResult) {
 	if !c.canAfford(len(k.ops)) {
 		return porcupineResult{verdict: Unknown}
@@ -120,22 +120,29 @@ func (c *crossCheck) askPorcupine(k *keyHistory) (r porcupineResult) {
 	c.spend(int64(len(k.ops)) * workPerOp)
 
 	for p, runs := range segmentsWithRuns(k, findBackToBackRuns(k, c.backToBack)) {
-		limits := searchMonitor{budget: c.checkBudget, deadline: c.deadline}
-		if c.engine == BothEngines {
-			limits.maxWork = max(min(c.workLeft, maxQuickSearchWork), 1)
-		}
-		s := newSearch(p, predecessors(runsWithin(k.ops, runs, p.ops), len(p.ops)), limits)
-		verdict, why := s.decide()
-		c.spend(workPerSearch + s.work())
+		order := newClientOrder(p.ops, runsWithin(k.ops, runs, p.ops))
+		d := c.steps.decide(p, func(step segment) decision { return c.searchWithinBudget(step, order) })
 
-		switch verdict {
+		switch d.verdict {
 		case Illegal:
 			return porcupineResult{verdict: Illegal, illegal: p}
 		case Unknown:
-			return porcupineResult{verdict: Unknown, undecidedReason: describeUndecided(why, p)}
+			return porcupineResult{verdict: Unknown, undecidedReason: describeUndecided(d.why, p)}
 		}
 	}
 	return porcupineResult{verdict: OK}
+}
+
+func (c *crossCheck) searchWithinBudget(p segment, order clientOrder) decision {
+	limits := searchMonitor{budget: c.checkBudget, deadline: c.deadline}
+	if c.engine == BothEngines {
+		limits.maxWork = max(min(c.workLeft, maxQuickSearchWork), 1)
+	}
+
+	s := newSearch(p, order, limits)
+	d := s.decide()
+	c.spend(workPerSearch + s.work())
+	return d
 }
 
 func (c *crossCheck) spend(work int64) {

@@ -129,7 +129,7 @@ func TestQuickSearchStopsAtItsMemoryLimit(t *testing.T) {
 	limits := searchMonitor{budget: budget, deadline: budget.deadline, maxWork: maxCrossCheckWork}
 
 	s := newSearch(segment{ops: h.get("-", 2, 3).unscaledKey().ops}, nil, limits)
-	if verdict, _ := s.decide(); verdict != Unknown || s.values.appendedBytes > 2*maxQuickSearchBytes {
+	if verdict := s.decide().verdict; verdict != Unknown || s.values.appendedBytes > 2*maxQuickSearchBytes {
 		t.Errorf("%s with %d MiB of states, want unknown at about 64 MiB", verdict, s.values.appendedBytes>>20)
 	}
 }

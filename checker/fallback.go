@@ -52,8 +52,8 @@ func (cb *checkBudget) diagnoseOp(init *string, ops []op, i int, stop time.Time)
 		o.Call = from
 		modified := slices.Clone(ops)
 		modified[i] = op{&o, o.Return}
-		answer, _, _ := decideSegment(segment{init, modified}, cb, stop)
-		return answer
+		d, _ := decideSegment(segment{init, modified}, cb, stop)
+		return d.verdict
 	}
 	values := candidateValues(init, ops)
 	if len(values) > maxCandidateValues {

@@ -207,8 +207,8 @@ func checkKey(k *keyHistory, l *checkBudget, backToBack backToBackClients) keyRe
 func (cb *checkBudget) passesOnOneClock(p segment, runs []backToBackRun) bool {
 	strict, _ := convertToFineClock(&keyHistory{ops: p.ops}, runs)
 	sortOps(strict.ops)
-	v, _, _ := decideSegment(segment{p.initialState, strict.ops}, cb, cb.shortDeadline())
-	return v == OK
+	d, _ := decideSegment(segment{p.initialState, strict.ops}, cb, cb.shortDeadline())
+	return d.verdict == OK
 }
 
 // searchClientOrders completes the result a of a key with repeated values that is linearizable on each fine clock.
@@ -316,16 +316,39 @@ func (cb *checkBudget) decideClientOrder(p segment, runs []backToBackRun, until 
 		}
 	}
 
-	verdict, _ := cb.searchAsFallback(p, predecessors(runs, len(p.ops)), until)
-	return verdict
+	order := newClientOrder(p.ops, runs)
+	return cb.steps.decide(p, func(step segment) decision { return cb.searchAsFallback(step, order, until) }).verdict
 }
 
-// predecessors returns, for each of n operations, the index of the previous operation in its run, or -1.
-func predecessors(runs []backToBackRun, n int) []int32 {
-	before := slices.Repeat([]int32{-1}, n)
+// A clientOrder maps the ID of an operation to the ID of the previous operation in its run.
+type clientOrder map[int64]int64
+
+// newClientOrder returns the order of the runs, whose indexes refer to ops.
+func newClientOrder(ops []op, runs []backToBackRun) clientOrder {
+	order := clientOrder{}
 	for _, t := range runs {
 		for i := 1; i < len(t.ops); i++ {
-			before[t.ops[i]] = t.ops[i-1]
+			order[ops[t.ops[i]].ID] = ops[t.ops[i-1]].ID
+		}
+	}
+	return order
+}
+
+// predecessors returns, for each of ops, the index of the previous operation in its run, or -1 if ops lacks that.
+func (order clientOrder) predecessors(ops []op) []int32 {
+	before := slices.Repeat([]int32{-1}, len(ops))
+	if len(order) == 0 {
+		return before
+	}
+
+	indexByID := make(map[int64]int32, len(ops))
+	for i := range ops {
+		indexByID[ops[i].ID] = int32(i)
+	}
+	for i := range ops {
+		previous, hasPrevious := order[ops[i].ID]
+		if index, found := indexByID[previous]; hasPrevious && found {
+			before[i] = index
 		}
 	}
 	return before

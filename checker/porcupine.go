@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime"
@@ -19,6 +20,7 @@ type checkBudget struct {
 	messageFormatter
 	ctx             context.Context
 	engine          Engine
+	steps           stepSize
 	stop            stopPoint
 	deadline        time.Time
 	baseHeapBytes   uint64                 // the size of the heap objects at the start of the check, in bytes
@@ -28,12 +30,15 @@ type checkBudget struct {
 
 func newCheckBudget(ctx context.Context, opt Options) *checkBudget {
 	l := &checkBudget{
-		messageFormatter: messageFormatter{
-			timesAreLineNumbers: opt.Untimed, names: opt.Names,
-			isLock: opt.Lock,
-		}, ctx: ctx, engine: opt.Engine, stop: opt.stop,
-		explainTimeLeft: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), baseHeapBytes: heapBytes(),
-		memoryLimit: sync.OnceValue(opt.memoryLimit),
+		messageFormatter: messageFormatter{timesAreLineNumbers: opt.Untimed, names: opt.Names, isLock: opt.Lock},
+		ctx:              ctx,
+		engine:           opt.Engine,
+		steps:            cmp.Or(opt.steps, defaultStepSize),
+		stop:             opt.stop,
+		explainTimeLeft:  new(atomic.Int64),
+		deadline:         time.Now().Add(opt.Budget),
+		baseHeapBytes:    heapBytes(),
+		memoryLimit:      sync.OnceValue(opt.memoryLimit),
 	}
 	l.explainTimeLeft.Store(int64(opt.Explain))
 	return l
@@ -89,6 +94,7 @@ type modelOp struct {
 // A modelState is a key's state as porcupine's model sees it.
 type modelState struct {
 	value int32
+	depth int32  // the number of linearized operations
 	done  string // a bit set of the linearized operations that other operations must follow
 }
 
@@ -97,7 +103,7 @@ func (s modelState) isDone(bit int32) bool { return s.done[bit/8]>>(bit%8)&1 == 
 func (s modelState) withDone(bit int32) modelState {
 	done := []byte(s.done)
 	done[bit/8] |= 1 << (bit % 8)
-	return modelState{s.value, string(done)}
+	return modelState{s.value, s.depth, string(done)}
 }
 
 // A valueInterner assigns an ID to each distinct value, so that states can be compared as integers.
@@ -237,30 +243,41 @@ func (m *searchMonitor) shouldStop() bool {
 	return m.stopReason != ""
 }
 
-// decideSegment decides whether a part of a key's history is linearizable. searched reports whether the result comes
-// from porcupine's search. That search is fast with few clients and few values, and a [readWriteMatcher] is fast with
-// many. So the two alternate, in time slices of increasing length.
-func decideSegment(p segment, l *checkBudget, until time.Time) (v Verdict, why string, searched bool) {
-	v = decideAppendOnly(p)
-	if v != Unknown {
-		return v, "", false
+// decideSegment decides whether a part of a key's history is linearizable. searched reports whether the result needed
+// porcupine's search.
+func decideSegment(p segment, l *checkBudget, until time.Time) (d decision, searched bool) {
+	if v := decideAppendOnly(p); v != Unknown {
+		return decision{verdict: v, illegal: p}, false
 	}
-	a, applicable := newReadWriteMatcher(p)
+
+	d = l.steps.decide(p, func(step segment) decision {
+		found, byPorcupine := l.matchOrSearch(step, until)
+		searched = searched || byPorcupine
+		return found
+	})
+	return d, searched
+}
+
+// matchOrSearch decides a short segment. porcupine's search is fast with few clients and few values, and a
+// [readWriteMatcher] is fast with many. So the two alternate, in time slices of increasing length.
+func (cb *checkBudget) matchOrSearch(p segment, until time.Time) (d decision, searched bool) {
+	matcher, applicable := newReadWriteMatcher(p)
 	for slice := 50 * time.Millisecond; ; slice *= 4 {
 		if applicable {
 			end := earlierTime(time.Now().Add(slice), until)
-			v, applicable = a.decide(func() bool { return l.ctx.Err() != nil || time.Now().After(end) })
-			if v != Unknown {
-				return v, "", false
+			d.verdict, applicable = matcher.decide(func() bool { return cb.ctx.Err() != nil || time.Now().After(end) })
+			if d.verdict != Unknown {
+				return decision{verdict: d.verdict, order: matcher.order}, false
 			}
 		}
+
 		end := until
 		if applicable {
 			end = earlierTime(time.Now().Add(slice), until)
 		}
-		v, why = l.searchAsFallback(p, nil, end)
-		if v != Unknown || !applicable || !time.Now().Before(until) || l.ctx.Err() != nil {
-			return v, why, true
+		d = cb.searchAsFallback(p, nil, end)
+		if d.verdict != Unknown || !applicable || !time.Now().Before(until) || cb.ctx.Err() != nil {
+			return d, true
 		}
 	}
 }
@@ -273,11 +290,11 @@ func earlierTime(a, b time.Time) time.Time {
 }
 
 // searchAsFallback lets porcupine decide a segment that the block engine cannot, unless that engine is to work alone.
-func (cb *checkBudget) searchAsFallback(p segment, before []int32, until time.Time) (Verdict, string) {
+func (cb *checkBudget) searchAsFallback(p segment, order clientOrder, until time.Time) decision {
 	if cb.engine == Blocks {
-		return Unknown, "the block engine alone cannot match the reads to the writes"
+		return decision{verdict: Unknown, why: "the block engine alone cannot match the reads to the writes"}
 	}
-	return newSearch(p, before, searchMonitor{budget: cb, deadline: until}).decide()
+	return newSearch(p, order, searchMonitor{budget: cb, deadline: until}).decide()
 }
 
 // A search is porcupine's search for a linearization of one segment.
@@ -290,11 +307,11 @@ type search struct {
 	values  *valueInterner
 	initial modelState
 	ops     []porcupine.Operation // the Input of each is a *modelOp
+	order   []int64               // the IDs of the operations on the path to the last state that the model accepted
 }
 
-// newSearch returns a search for a linearization in which operation before[i] precedes operation i, for each i with
-// before[i] != -1. before may be nil.
-func newSearch(p segment, before []int32, limits searchMonitor) *search {
+// newSearch returns a search for a linearization that keeps the given order, which may be nil.
+func newSearch(p segment, order clientOrder, limits searchMonitor) *search {
 	s := &search{searchMonitor: limits, values: newValueInterner(), ops: make([]porcupine.Operation, len(p.ops))}
 	for i := range p.ops {
 		o := &p.ops[i]
@@ -302,7 +319,7 @@ func newSearch(p segment, before []int32, limits searchMonitor) *search {
 	}
 
 	var lastBit int32
-	for i, predecessor := range before {
+	for i, predecessor := range order.predecessors(p.ops) {
 		if predecessor < 0 {
 			continue
 		}
@@ -315,22 +332,21 @@ func newSearch(p segment, before []int32, limits searchMonitor) *search {
 	}
 
 	const entryOverheadBytes = 160 // the map's slot, the bucket and the boxed state
-	s.initial = modelState{s.values.id(p.initialState), string(make([]byte, lastBit/8+1))}
+	s.initial = modelState{value: s.values.id(p.initialState), done: string(make([]byte, lastBit/8+1))}
 	s.cacheEntryBytes = uint64(len(p.ops)/8 + len(s.initial.done) + entryOverheadBytes)
 	return s
 }
 
-// decide runs the search. If the verdict is Unknown, it also returns the reason.
-func (s *search) decide() (Verdict, string) {
+func (s *search) decide() decision {
 	switch {
 	case s.budget.ctx.Err() != nil || time.Now().After(s.deadline):
-		return Unknown, "time budget exceeded"
+		return decision{verdict: Unknown, why: "time budget exceeded"}
 	case porcupine.CheckOperations(s.model(), s.ops):
-		return OK, ""
+		return decision{verdict: OK, order: s.order}
 	case s.stopReason != "":
-		return Unknown, s.stopReason
+		return decision{verdict: Unknown, why: s.stopReason}
 	}
-	return Illegal, ""
+	return decision{verdict: Illegal}
 }
 
 func (s *search) model() porcupine.Model {
@@ -357,7 +373,8 @@ func (s *search) step(state, input, _ any) (bool, any) {
 	s.cacheEntries++
 	s.valueBytes = s.values.appendedBytes
 
-	next := modelState{value, now.done}
+	s.order = append(s.order[:now.depth], o.source.ID) // porcupine searches depth first
+	next := modelState{value, now.depth + 1, now.done}
 	if o.doneBit != 0 {
 		next = next.withDone(o.doneBit)
 	}

@@ -60,7 +60,7 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 
 	runs := runsWithin(k.ops, findBackToBackRuns(k, c.backToBack), p.ops)
 	limits := searchMonitor{budget: c.checkBudget, deadline: c.deadline, maxWork: maxQuickSearchWork}
-	d := drawing{search: newSearch(p, predecessors(runs, len(p.ops)), limits), label: label}
+	d := drawing{search: newSearch(p, newClientOrder(p.ops, runs), limits), label: label}
 	isOutside := func(o history.Op) bool { return o.Call < span.Start || o.Call > span.End }
 	d.layOut(slices.DeleteFunc(slices.Clone(ops), isOutside), marks)
 

@@ -185,9 +185,9 @@ func TestSearchThatRunsOutOfMemoryIsUndecided(t *testing.T) {
 	// the empty append leaves only porcupine's search
 	p.ops = append(p.ops, newTestHistory().append("", 4, 5).unscaledKey().ops...)
 	budget := newZeroMemoryBudget(t.Context())
-	got, why, _ := decideSegment(p, budget, budget.deadline)
-	if want := "out of memory (limit 0 MB)"; got != Unknown || why != want {
-		t.Errorf("verdict = %s %q, want unknown and %q", got, why, want)
+	got, _ := decideSegment(p, budget, budget.deadline)
+	if want := "out of memory (limit 0 MB)"; got.verdict != Unknown || got.why != want {
+		t.Errorf("verdict = %s %q, want unknown and %q", got.verdict, got.why, want)
 	}
 }
 
@@ -329,9 +329,9 @@ func TestCheckAlternatesBetweenTheSATSolverAndPorcupine(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			budget := newHourBudget(&slowPollContext{t.Context(), tt.slowPolls, 60 * time.Millisecond})
-			got, _, searched := decideSegment(p, budget, time.Now().Add(tt.timeLimit))
-			if got != tt.want || searched != tt.searched {
-				t.Errorf("%s: %s, searched = %t, want %s and %t", tt.name, got, searched, tt.want, tt.searched)
+			got, searched := decideSegment(p, budget, time.Now().Add(tt.timeLimit))
+			if got.verdict != tt.want || searched != tt.searched {
+				t.Errorf("%s: %s, searched = %t, want %s and %t", tt.name, got.verdict, searched, tt.want, tt.searched)
 			}
 		})
 	}
@@ -340,8 +340,8 @@ func TestCheckAlternatesBetweenTheSATSolverAndPorcupine(t *testing.T) {
 // The verdict must not depend on the deadline, which has already passed.
 func TestAppendOnlyHistoryIsDecidedWithoutASearch(t *testing.T) {
 	p := segment{ops: newTestHistory().append("a", 0, 1).append("a", 2, 3).get("aa", 4, 5).unscaledKey().ops}
-	if got, _, searched := decideSegment(p, newHourBudget(t.Context()), time.Time{}); got != OK || searched {
-		t.Errorf("%s, searched = %t, want ok without a search", got, searched)
+	if got, searched := decideSegment(p, newHourBudget(t.Context()), time.Time{}); got.verdict != OK || searched {
+		t.Errorf("%s, searched = %t, want ok without a search", got.verdict, searched)
 	}
 }
 
@@ -357,9 +357,9 @@ func TestCheckFallsBackToPorcupineSearch(t *testing.T) {
 		{"matching cas rejected without a result", h().put("a", 0, 1).rejectedCAS("a", 2, 3), Illegal},
 	} {
 		budget := newHourBudget(t.Context())
-		got, why, searched := decideSegment(segment{ops: tt.hist.unscaledKey().ops}, budget, budget.deadline)
-		if got != tt.want || why != "" || !searched {
-			t.Errorf("%s: %s %q, searched = %t, want %s from the search", tt.name, got, why, searched, tt.want)
+		got, searched := decideSegment(segment{ops: tt.hist.unscaledKey().ops}, budget, budget.deadline)
+		if got.verdict != tt.want || got.why != "" || !searched {
+			t.Errorf("%s: %s %q, searched = %t, want %s from the search", tt.name, got.verdict, got.why, searched, tt.want)
 		}
 	}
 }
@@ -373,18 +373,24 @@ func TestSearchReturnsUnknownAfterItsDeadlineOrCancellation(t *testing.T) {
 		"expired":   {newHourBudget(t.Context()), time.Time{}},
 		"cancelled": {newHourBudget(&countdownContext{t.Context(), 0}), time.Now().Add(time.Hour)},
 	} {
-		got, why, searched := decideSegment(p, tt.budget, tt.until)
-		if got != Unknown || why != "time budget exceeded" || !searched {
-			t.Errorf("%s: %s %q, searched = %t, want unknown for lack of time", name, got, why, searched)
+		got, searched := decideSegment(p, tt.budget, tt.until)
+		if got.verdict != Unknown || got.why != "time budget exceeded" || !searched {
+			t.Errorf("%s: %s %q, searched = %t, want unknown for lack of time", name, got.verdict, got.why, searched)
 		}
 	}
 }
 
 func searchLinearization(p segment, budget *checkBudget) (Verdict, string) {
-	return budget.searchAsFallback(p, nil, budget.deadline)
+	d := budget.searchAsFallback(p, nil, budget.deadline)
+	return d.verdict, d.why
 }
 
 func searchOrderedLinearization(p segment, before []int32, budget *checkBudget, until time.Time) Verdict {
-	verdict, _ := budget.searchAsFallback(p, before, until)
-	return verdict
+	order := clientOrder{}
+	for i, predecessor := range before {
+		if predecessor >= 0 {
+			order[p.ops[i].ID] = p.ops[predecessor].ID
+		}
+	}
+	return budget.searchAsFallback(p, order, until).verdict
 }

@@ -26,8 +26,8 @@ func shrinkCounterexample(k *keyHistory, p segment, l *checkBudget) (c Conflict,
 		if until.After(stop) {
 			until = stop
 		}
-		v, _, _ := decideSegment(segment{p.initialState, ops}, l, until)
-		return v == Illegal
+		d, _ := decideSegment(segment{p.initialState, ops}, l, until)
+		return d.verdict == Illegal
 	}
 	ops, at := shortestIllegalPrefix(p.ops, illegal)
 	known := ops

@@ -128,6 +128,7 @@ func (k *keyHistory) add(h *history.Op) {
 		k.numWrites++
 	}
 	k.hasAppends = k.hasAppends || h.Kind == history.Append
+	k.hasCASWithoutResult = k.hasCASWithoutResult || h.Blind
 }
 
 // relaxToPut converts a cas to a put of its new value. The Swapped flag marks the put as a converted cas.
