@@ -43,6 +43,7 @@ const (
 	hasResultValue   = 1 << 14
 	hasData          = 1 << 15
 	hasResent        = 1 << 16
+	isBlind          = 1 << 17
 	notInTable       = -1
 )
 
@@ -97,6 +98,7 @@ func (d *deltaState) appendRecord(b []byte, op *Op) []byte {
 		}
 	}
 	set(op.Swapped, hasSwapped)
+	set(op.Blind, isBlind)
 	set(op.Client != d.client, clientChanged)
 	set(op.Node != d.node, nodeChanged)
 	set(op.Phase != d.phase, phaseChanged)
@@ -362,6 +364,7 @@ func (r *recordDecoder) next(op *Op) bool {
 		op.Outcome = Outcome(r.readText())
 	}
 	op.Swapped = head&hasSwapped != 0
+	op.Blind = head&isBlind != 0
 	op.ID = r.id + r.readVarint()
 	op.Key = r.readKey()
 	op.Due = r.due + r.readVarint()

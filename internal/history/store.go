@@ -61,9 +61,12 @@ func (k *keyPartitioner) add(to *spillBuffer, op *Op, position int) {
 	if *slot == nil {
 		*slot = &Part{spill: to, key: strings.Clone(op.Key), latestCall: op.Call}
 	}
-	p := *slot
+	(*slot).add(op, position, &k.pool)
+}
+
+func (p *Part) add(op *Op, position int, pool *stringPool) {
 	if len(p.tail) >= partBufferBytes {
-		p.spilledExtents = append(p.spilledExtents, to.put(p.tail))
+		p.spilledExtents = append(p.spilledExtents, p.spill.put(p.tail))
 		p.tail = p.tail[:0]
 	}
 	p.latestCall, p.maxCallLag = max(p.latestCall, op.Call), max(p.maxCallLag, p.latestCall-op.Call)
@@ -71,10 +74,10 @@ func (k *keyPartitioner) add(to *spillBuffer, op *Op, position int) {
 	p.tail = p.delta.appendRecord(binary.AppendUvarint(p.tail, uint64(position-p.lastPosition)), op)
 	// Copy the strings that the delta state retains, because op's strings may point into a buffer that is reused.
 	if p.delta.node != was.node {
-		p.delta.node = k.pool.intern(op.Node)
+		p.delta.node = pool.intern(op.Node)
 	}
 	if p.delta.phase != was.phase {
-		p.delta.phase = k.pool.intern(op.Phase)
+		p.delta.phase = pool.intern(op.Phase)
 	}
 	if p.delta.err != was.err {
 		p.delta.err = strings.Clone(op.Error)

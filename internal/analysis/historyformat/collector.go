@@ -43,18 +43,18 @@ func detectDedicatedCheckModel(first []rawEvent) (m Model) {
 	readsMaps := false
 	onlyReads := true
 	for _, r := range first {
-		d, _ := r.value.(ednMap)
-		if d == nil || d[":process"] == nemesisProcess {
+		d := r.fields
+		if d == nil || d.process == nemesisProcess {
 			continue
 		}
-		f := keywordName(d[":f"])
-		steps := txnStepFunctions(d[":value"])
+		f := keywordName(d.function)
+		steps := txnStepFunctions(d.value)
 		switch {
 		case slices.Contains(steps, "append"):
 			return ListAppend
 		case slices.Contains(steps, "w"), slices.Contains(steps, "write"):
 			return ""
-		case steps != nil && shapeOf(d[":value"]).depth > 2: // a step of the transaction read a list
+		case steps != nil && shapeOf(d.value).depth > 2: // a step of the transaction read a list
 			m = ListAppend
 		case f == "transfer":
 			return Bank
@@ -63,7 +63,7 @@ func detectDedicatedCheckModel(first []rawEvent) (m Model) {
 		case workloadByFunction[f] == "counter":
 			return Counter
 		}
-		_, isMap := d[":value"].(ednMap)
+		_, isMap := d.value.(ednMap)
 		readsMaps = readsMaps || isMap
 		onlyReads = onlyReads && isRead(d)
 	}
@@ -80,7 +80,7 @@ type clientEvent struct {
 	process       int64
 	typ, function string
 	value         any        // the event's :value; nil for a transaction
-	steps         []txn.Step // the steps of a transaction; valid until the next event is read
+	steps         []txn.Step // the steps of a transaction
 }
 
 func (e *clientEvent) errorf(format string, args ...any) error {
@@ -115,12 +115,11 @@ func newOpCollector(b *historyBuilder, opt Options, first []rawEvent) *opCollect
 	c := &opCollector{historyBuilder: b, opt: opt, pending: map[int64]*collectedOp{}}
 	if b.h.Model == ListAppend {
 		c.completionsOnly = !slices.ContainsFunc(first, func(r rawEvent) bool {
-			d, _ := r.value.(ednMap)
-			return d[":type"] == keyword(":invoke") && d[":process"] != nemesisProcess
+			d := r.fields
+			return d != nil && d.typ == keyword(":invoke") && d.process != nemesisProcess
 		})
 		c.singleProcess = !slices.ContainsFunc(first, func(r rawEvent) bool {
-			d, _ := r.value.(ednMap)
-			return d[":process"] != nil
+			return r.fields != nil && r.fields.process != nil
 		})
 		c.listChecker = newListAppendChecker(opt.Isolation, c.completionsOnly)
 	}
@@ -129,32 +128,31 @@ func newOpCollector(b *historyBuilder, opt Options, first []rawEvent) *opCollect
 
 // parseEvent returns the client event in r, or nil if r is an event of the nemesis.
 func (c *opCollector) parseEvent(r rawEvent) (*clientEvent, error) {
-	if h, scanned := r.value.(*clientEvent); scanned {
-		h.line = r.line
-		return h, nil
+	d := r.fields
+	if c.listChecker != nil && d != nil && d.function == nil {
+		d.set("f", keyword(":txn"))
 	}
-	d, _ := r.value.(ednMap)
-	if c.listChecker != nil && d != nil && d[":f"] == nil {
-		d[":f"] = keyword(":txn")
+	if c.singleProcess && d != nil && d.process == nil {
+		d.set("process", int64(0))
 	}
-	if c.singleProcess && d != nil && d[":process"] == nil {
-		d[":process"] = int64(0)
-	}
-	e, err := parseEventHeader(r.line, r.value)
-	if e == nil {
+	e := event{line: r.line}
+	isClient, err := e.parseHeader(r)
+	if !isClient {
 		return nil, err
 	}
-	h := &clientEvent{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, function: e.function[1:]}
+	h := &clientEvent{line: r.line, time: -1, process: d.process.(int64), typ: e.typ, function: e.function[1:]}
 	if e.time != nil {
 		h.time = *e.time
 	}
 	switch {
-	case c.listChecker == nil && d[":key"] != nil:
-		h.value = []any{d[":key"], d[":value"]}
+	case c.listChecker == nil && d.key != nil:
+		h.value = []any{d.key, d.value}
 	case c.listChecker == nil:
-		h.value = d[":value"]
+		h.value = d.value
+	case d.steps != nil:
+		h.steps = d.steps
 	case h.typ == "invoke" || h.typ == "ok" || c.completionsOnly:
-		err = c.listChecker.readSteps(h, d[":value"])
+		err = c.listChecker.readSteps(h, d.value)
 	}
 	return h, err
 }
@@ -211,12 +209,10 @@ func (c *opCollector) addRawEvent(r rawEvent) error {
 // several operations.
 func (c *opCollector) newOp(h *clientEvent, now int64) *collectedOp {
 	c.lastID = max(int64(h.line), c.lastID+1)
-	op := &collectedOp{
+	return &collectedOp{
 		Op:          invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown},
 		clientEvent: *h,
 	}
-	op.steps = slices.Clone(h.steps)
-	return op
 }
 
 // storeOp passes op to the list-append checker, or saves it for the invariant check.

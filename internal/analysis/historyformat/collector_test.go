@@ -125,15 +125,15 @@ func FuzzScannerAgreesWithReader(f *testing.F) {
 	f.Add([]byte(`{:process 1, :type :ok, :time 5, :error [:a "b"], :value [[:r :x [1 2]] [:append 3 0]]}`), false)
 	f.Add([]byte(`{"process":1,"type":"invoke","f":"txn","value":[["r","k",null],["append",3,4]],"index":0}`), true)
 	f.Fuzz(func(t *testing.T, in []byte, json bool) {
-		events := func(fast bool) (out string) {
+		events := func(s *eventScanner) (out string) {
 			c := newOpCollector(newHistoryBuilder(&History{Model: ListAppend}), Options{}, nil)
-			for r, err := range readEDNEvents(bufio.NewReader(bytes.NewReader(in)), json, &txnScanner{enabled: fast}) {
+			for r, err := range readEDNEvents(bufio.NewReader(bytes.NewReader(in)), json, s) {
 				h, bad := c.parseEvent(r)
 				out += fmt.Sprintln(h, bad, err)
 			}
 			return out
 		}
-		if fast, slow := events(true), events(false); fast != slow {
+		if fast, slow := events(&eventScanner{readsSteps: true}), events(nil); fast != slow {
 			t.Errorf("scanner:\n%sreader:\n%s", fast, slow)
 		}
 	})

@@ -398,6 +398,10 @@ func formatEDN(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "nil"
+	case keyword:
+		return string(v)
+	case int64:
+		return strconv.FormatInt(v, 10)
 	case ednString:
 		return strconv.Quote(string(v))
 	case []any:

@@ -5,12 +5,67 @@ import (
 	"io"
 	"iter"
 	"math"
+
+	"brownout/checker/txn"
 )
 
 // A rawEvent is one event as parsed from the file, before it is interpreted according to a model.
 type rawEvent struct {
-	line  int
-	value any // an ednMap, or a *clientEvent from the txnScanner; any other type means that the file is damaged
+	line   int
+	fields *eventFields // nil if the file is damaged, and has something else than a map here
+	other  any          // the value in the file, if fields is nil
+}
+
+// eventFields are the fields of an event that some model reads. A missing field is nil.
+type eventFields struct {
+	process, typ, function, value, key, time, failure any
+
+	hasProcess, hasType, hasFunction bool // these distinguish a missing field from nil
+	// steps replaces value if the [eventScanner] read a transaction.
+	steps []txn.Step
+}
+
+// set sets the field with the given name, which has no colon. It ignores other names.
+func (d *eventFields) set(name string, v any) {
+	switch name {
+	case "process":
+		d.process = v
+		d.hasProcess = true
+	case "type":
+		d.typ = v
+		d.hasType = true
+	case "f":
+		d.function = v
+		d.hasFunction = true
+	case "value":
+		d.value = v
+	case "key":
+		d.key = v
+	case "time":
+		d.time = v
+	case "error":
+		d.failure = v
+	}
+}
+
+// newRawEvent returns the event that the value v of an EDN or JSON file describes.
+func newRawEvent(line int, v any, isJSON bool) rawEvent {
+	object, isMap := v.(ednMap)
+	if !isMap {
+		return rawEvent{line: line, other: v}
+	}
+
+	d := &eventFields{}
+	for _, name := range []string{"process", "type", "f", "value", "key", "time", "error"} {
+		field, found := object[":"+name]
+		if isJSON {
+			field, found = jsonField(object, name)
+		}
+		if found {
+			d.set(name, field)
+		}
+	}
+	return rawEvent{line: line, fields: d}
 }
 
 // rawEventSeq iterates over the events of a file. The iteration ends after the first error.
@@ -27,12 +82,12 @@ func newRawEventSeq(read func(yield func(rawEvent) bool) error) rawEventSeq {
 
 // readEDNEvents yields the events of an EDN or JSON file. The events are maps, either in sequence or inside one list.
 // The scanner may be nil.
-func readEDNEvents(br *bufio.Reader, json bool, scanner *txnScanner) rawEventSeq {
+func readEDNEvents(br *bufio.Reader, json bool, scanner *eventScanner) rawEventSeq {
 	r := &ednReader{br: br, line: 1, isJSON: json}
 	return newRawEventSeq(func(yield func(rawEvent) bool) error { return r.readEvents(scanner, yield) })
 }
 
-func (r *ednReader) readEvents(scanner *txnScanner, yield func(rawEvent) bool) error {
+func (r *ednReader) readEvents(scanner *eventScanner, yield func(rawEvent) bool) error {
 	c, err := r.nextNonSpaceByte()
 	if err == io.EOF {
 		return nil
@@ -67,8 +122,8 @@ func (r *ednReader) readEvents(scanner *txnScanner, yield func(rawEvent) bool) e
 		r.unreadByte(c)
 		line := r.line
 		r.eventLine = line
-		if h := scanner.scanEvent(r); h != nil {
-			if !yield(rawEvent{line, h}) {
+		if d := scanner.scanEvent(r); d != nil {
+			if !yield(rawEvent{line: line, fields: d}) {
 				return nil
 			}
 			continue
@@ -87,10 +142,7 @@ func (r *ednReader) readEvents(scanner *txnScanner, yield func(rawEvent) bool) e
 		case err != nil:
 			return err
 		}
-		if r.isJSON {
-			v = jsonEventToEDN(v)
-		}
-		if !yield(rawEvent{line, v}) {
+		if !yield(newRawEvent(line, v, r.isJSON)) {
 			return nil
 		}
 	}
@@ -111,77 +163,77 @@ func expectEOF(r *ednReader) error {
 // nemesisProcess is the Jepsen process that injects faults. It is not a client.
 const nemesisProcess keyword = ":nemesis"
 
-// parseEventHeader parses the fields that all models share. It returns nil for an event of the nemesis.
-func parseEventHeader(line int, v any) (*event, error) {
-	e := &event{line: line}
-	d, ok := v.(ednMap)
-	if !ok {
-		return nil, e.errorf("%s is not an event: want a map of :process, :type, :f and :value", formatEDN(v))
+// parseHeader parses the fields that all models share. isClient is false for an event of the nemesis, or an error.
+func (e *event) parseHeader(r rawEvent) (isClient bool, err error) {
+	d := r.fields
+	switch {
+	case d == nil:
+		return false, e.errorf("%s is not an event: want a map of :process, :type, :f and :value", formatEDN(r.other))
+	case !d.hasProcess:
+		return false, e.errorf(":process is missing")
+	case !d.hasType:
+		return false, e.errorf(":type is missing")
+	case !d.hasFunction:
+		return false, e.errorf(":f is missing")
 	}
-	for _, k := range []string{":process", ":type", ":f"} {
-		if _, ok := d[k]; !ok {
-			return nil, e.errorf("%s is missing", k)
-		}
-	}
-	if d[":process"] == nemesisProcess {
-		return nil, nil
+	if d.process == nemesisProcess {
+		return false, nil
 	}
 	// An unknown process is an error and is not skipped, because other processes may read its writes.
-	if _, client := d[":process"].(int64); !client {
-		return nil, e.errorf(":process %s: want a number, or %s", formatEDN(d[":process"]), nemesisProcess)
+	if _, client := d.process.(int64); !client {
+		return false, e.errorf(":process %s: want a number, or %s", formatEDN(d.process), nemesisProcess)
 	}
-	e.process = formatEDN(d[":process"])
-	typ, _ := d[":type"].(keyword)
+	e.process = formatEDN(d.process)
+	typ, _ := d.typ.(keyword)
 	switch typ {
 	case ":invoke", ":ok", ":fail", ":info":
 		e.typ = string(typ[1:])
 	default:
-		return nil, e.errorf(":type %s: want :invoke, :ok, :fail or :info", formatEDN(d[":type"]))
+		return false, e.errorf(":type %s: want :invoke, :ok, :fail or :info", formatEDN(d.typ))
 	}
-	if t, ok := d[":time"]; ok && t != nil {
+	if t := d.time; t != nil {
 		n, ok := t.(int64)
 		if !ok || n < 0 || n > math.MaxInt64/2 {
-			return nil, e.errorf(":time %s: want ns from the start", formatEDN(t))
+			return false, e.errorf(":time %s: want ns from the start", formatEDN(t))
 		}
 		e.time = &n
 	}
-	f, ok := d[":f"].(keyword)
+	f, ok := d.function.(keyword)
 	if !ok {
-		return nil, e.errorf(":f %s: want a keyword", formatEDN(d[":f"]))
+		return false, e.errorf(":f %s: want a keyword", formatEDN(d.function))
 	}
 	e.function = string(f)
-	return e, nil
+	return true, nil
 }
 
-// parseEDNEvent converts a parsed map to an event. It returns nil for an event of the nemesis, Jepsen's fault injector.
-func parseEDNEvent(h *History, line int, v any) (*event, error) {
-	e, err := parseEventHeader(line, v)
-	if e == nil {
-		return nil, err
+// parse fills in e from r. isClient is false for an event of the nemesis, Jepsen's fault injector.
+func (e *event) parse(h *History, r rawEvent) (isClient bool, err error) {
+	if isClient, err = e.parseHeader(r); !isClient {
+		return false, err
 	}
-	d := v.(ednMap)
-	if v := d[":value"]; h.modelGuessed && h.Model == Mutex && v != nil && !isList(v) &&
+	d := r.fields
+	if v := d.value; h.modelGuessed && h.Model == Mutex && v != nil && !isList(v) &&
 		(e.typ == "invoke" || e.typ == "ok") {
-		return nil, e.errorf(":value %s: a reentrant lock, a semaphore or one of many locks? brownout models none of "+
+		return false, e.errorf(":value %s: a reentrant lock, a semaphore or one of many locks? brownout models none of "+
 			"these; --model mutex ignores the value", abbreviate([]byte(formatEDN(v))))
 	}
 	if h.isCASMismatch(d) {
 		e.typ = "mismatch"
 	}
 	if e.typ == "fail" || e.typ == "info" {
-		return e, nil // the value of a :fail or :info event carries no information
+		return true, nil // the value of a :fail or :info event carries no information
 	}
-	if e.typ == "ok" && d[":value"] == nil && !isRead(d) {
+	if e.typ == "ok" && d.value == nil && !isRead(d) {
 		e.omitsValue = true
-		return e, nil
+		return true, nil
 	}
-	return e, e.parseOperation(h, d)
+	return true, e.parseOperation(h, d)
 }
 
 // parseOperation fills in e.op from the key and the value of the event.
-func (e *event) parseOperation(h *History, d ednMap) error {
-	value := d[":value"]
-	key := d[":key"]
+func (e *event) parseOperation(h *History, d *eventFields) error {
+	value := d.value
+	key := d.key
 	if ((h.Model == KV && h.Format != KVLog) || h.keyedLists) && key == nil {
 		pair, ok := value.([]any)
 		if !ok || len(pair) != 2 || pair[0] == nil {
@@ -211,11 +263,11 @@ func (e *event) parseOperation(h *History, d ednMap) error {
 
 // isCASMismatch reports whether d is a compare-and-swap that failed because the register did not hold the expected
 // value. See [Options.FailedCASMismatches].
-func (h *History) isCASMismatch(d ednMap) bool {
-	if !h.failedCASMismatches || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
+func (h *History) isCASMismatch(d *eventFields) bool {
+	if !h.failedCASMismatches || d.typ != keyword(":fail") || d.function != keyword(":cas") || d.failure != nil {
 		return false
 	}
-	value := d[":value"]
+	value := d.value
 	if pair, ok := value.([]any); ok && len(pair) == 2 && h.Model == KV {
 		value = pair[1]
 	}

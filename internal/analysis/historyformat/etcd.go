@@ -223,9 +223,9 @@ func (e *etcdReader) addKeyOp(o *etcdOp, op keyOp, first bool) {
 		e.nextClient++
 	}
 	op.Client = n
-	e.b.addOp(op.Op, o.line)
+	e.b.addOp(&listedOp{Op: op.Op}, o.line)
 	if h := e.b.h; op.name != "" || n != *o.ClientID {
-		h.opNames[h.Ops[len(h.Ops)-1].ID] = fmt.Sprintf("client %d's %s", *o.ClientID, cmp.Or(op.name, string(op.Kind)))
+		h.opNames[e.b.lastID] = fmt.Sprintf("client %d's %s", *o.ClientID, cmp.Or(op.name, string(op.Kind)))
 	}
 }
 

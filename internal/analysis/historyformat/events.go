@@ -23,15 +23,16 @@ type event struct {
 	ignoredNilRead bool  // whether the event is a read of nil, in a history that ignores such reads
 }
 
-// A historyBuilder pairs invocations with completions and adds the resulting operations to a History.
+// A historyBuilder pairs invocations with completions, and lists the resulting operations.
 type historyBuilder struct {
 	h               *History
-	openOps         map[string]int    // by process: the index in h.Ops of its operation in flight
-	openFunctions   map[string]string // by process: the :f of its operation in flight
-	clientNumbers   map[string]int    // by process: its client number, if that differs from the process number
-	renumberedCount int               // how many clients have been given a temporary negative number
-	maxClient       int               // the highest client number so far
-	// dropped records, by operation index, whether finish removes the operation from the history.
+	ops             opList
+	lastID          int64                // the ID of the last of ops
+	openOps         map[string]*listedOp // by process: its operation in flight
+	clientNumbers   map[string]int       // by process: its client number, if that differs from the process number
+	renumberedCount int                  // how many clients have been given a temporary negative number
+	maxClient       int                  // the highest client number so far
+	// dropped records, by operation index, whether the operation is left out of the history.
 	dropped       []bool
 	opVersions    []int64 // by operation index: the version of the operation's value, or 0 if it has none
 	lastTime      int64   // the time of the latest event
@@ -41,8 +42,12 @@ type historyBuilder struct {
 
 func newHistoryBuilder(h *History) *historyBuilder {
 	return &historyBuilder{
-		h: h, openOps: map[string]int{}, openFunctions: map[string]string{},
-		clientNumbers: map[string]int{}, lastTime: -1,
+		h:             h,
+		ops:           opList{late: map[int]*listedOp{}},
+		lastID:        -1,
+		openOps:       map[string]*listedOp{},
+		clientNumbers: map[string]int{},
+		lastTime:      -1,
 	}
 }
 
@@ -62,17 +67,17 @@ func (b *historyBuilder) addInitialState(init *string) error {
 	default:
 		return nil
 	}
-	b.addOp(initialWrite(v), 0)
+	b.addOp(&listedOp{Op: initialWrite(v)}, 0)
 	return nil
 }
 
-func (b *historyBuilder) addOp(op history.Op, line int) {
-	op.ID = int64(line)
-	if n := len(b.h.Ops); n > 0 { // keep IDs unique if several operations share a line
-		op.ID = max(op.ID, b.h.Ops[n-1].ID+1)
-	}
+func (b *historyBuilder) addOp(op *listedOp, line int) {
+	b.lastID = max(int64(line), b.lastID+1) // keep IDs unique if several operations share a line
+	op.ID = b.lastID
 	op.Due = op.Call
-	b.h.Ops = append(b.h.Ops, op)
+
+	b.ops.keepAll = b.h.hasVersions // for applyVersions
+	b.ops.add(op)
 	b.h.Lines = append(b.h.Lines, line)
 	b.dropped = append(b.dropped, false)
 	if b.h.hasVersions {
@@ -86,39 +91,38 @@ func (b *historyBuilder) addEvent(e *event) error {
 	if err != nil {
 		return err
 	}
-	i, open := b.openOps[e.process]
+	op, open := b.openOps[e.process]
 	if e.typ == "invoke" {
 		if open {
 			return e.errorf("process %s invokes a %s while its operation of line %d is in flight",
-				e.process, e.function,
-				b.h.Lines[i])
+				e.process, e.function, b.h.Lines[op.index])
 		}
 		e.op.Client = b.clientNumber(e.process)
 		e.op.Outcome = history.Unknown
 		e.op.Call = t
 		e.op.Return = t
-		b.openOps[e.process] = len(b.h.Ops)
-		b.openFunctions[e.process] = e.function
-		b.addOp(e.op, e.line)
+		op = &listedOp{Op: e.op, function: e.function}
+		b.openOps[e.process] = op
+		b.addOp(op, e.line)
 		return nil
 	}
 	if !open {
 		return e.errorf("process %s completes a %s that it did not invoke", e.process, e.function)
 	}
-	op := &b.h.Ops[i]
-	if b.openFunctions[e.process] != e.function {
+	i := op.index
+	if op.function != e.function {
 		return e.errorf("process %s completes a %s, but its operation of line %d is a %s", e.process, e.function,
-			b.h.Lines[i],
-			b.openFunctions[e.process])
+			b.h.Lines[i], op.function)
 	}
 	delete(b.openOps, e.process)
+	op.function = ""
 	op.Return = t
 	switch e.typ {
 	case "ok", "mismatch":
 		if e.omitsValue {
-			e.op = *op
+			e.op = op.Op
 		}
-		if err := e.checkMatchesInvocation(op, b.h.Lines[i]); err != nil {
+		if err := e.checkMatchesInvocation(&op.Op, b.h.Lines[i]); err != nil {
 			return err
 		}
 		op.Outcome = history.OK
@@ -196,7 +200,7 @@ func (b *historyBuilder) eventTime(e *event) (int64, error) {
 
 // clientNumber returns the client number of a process. This is normally the process number, so that explanations match
 // the file. A process that continued after an operation with an unknown outcome gets a temporary number below -1, which
-// finish replaces with a number that no process has.
+// keptOps replaces with a number that no process has.
 func (b *historyBuilder) clientNumber(proc string) int {
 	if n, ok := b.clientNumbers[proc]; ok {
 		return n
@@ -212,26 +216,37 @@ func (b *historyBuilder) clientNumber(proc string) int {
 	return n
 }
 
-// finish removes the operations that do not constrain the state, and assigns the final client numbers.
-func (b *historyBuilder) finish() {
+// keptOps yields the operations that constrain the state, with their final client numbers.
+func (b *historyBuilder) keptOps(yield func(*history.Op) bool) {
+	for o, i := range b.ops.all {
+		if o.Client < -1 {
+			o.Client = b.maxClient - o.Client - 1
+		}
+		if !b.dropped[i] && !yield(o) {
+			return
+		}
+	}
+}
+
+// finish completes the history, and passes its operations to take. initialValue is [Options.InitialValue].
+func (b *historyBuilder) finish(initialValue *string, take func(*history.Op)) {
 	if b.h.hasVersions {
 		b.applyVersions()
 	}
-	n := 0
-	for i := range b.h.Ops {
-		if b.dropped[i] {
-			b.h.DroppedOps++
-			continue
+
+	lines := b.h.Lines[:0]
+	for i, line := range b.h.Lines {
+		if !b.dropped[i] {
+			lines = append(lines, line)
 		}
-		b.h.Ops[n] = b.h.Ops[i]
-		b.h.Lines[n] = b.h.Lines[i]
-		if c := &b.h.Ops[n].Client; *c < -1 {
-			*c = b.maxClient - *c - 1
-		}
-		n++
 	}
-	b.h.Ops = b.h.Ops[:n]
-	b.h.Lines = b.h.Lines[:n]
+	b.h.DroppedOps += len(b.h.Lines) - len(lines)
+	b.h.Lines = lines
+
+	b.h.chooseInitialValue(initialValue, b.keptOps, take)
+	for o := range b.keptOps {
+		take(o)
+	}
 }
 
 func (e *event) errorf(format string, args ...any) error {

@@ -163,6 +163,9 @@ type History struct {
 	DroppedOldRevisionReads int // the number of dropped reads of old etcd revisions
 
 	InitialValue string // of a cas-register in one of Jepsen's formats, such as "0" or "nil"; otherwise ""
+	// FirstUnwrittenValue is the first value that an operation found in such a register before any client had sent a
+	// write of it, or "". Only the initial value can explain that.
+	FirstUnwrittenValue string
 
 	failedCASMismatches bool // see [Options]
 
@@ -209,12 +212,20 @@ func (h *History) Value(v *string, whole bool) string { return h.terminology().V
 
 func (h *History) terminology() Terminology { return Terminology{h.Format, h.Model} }
 
-// Read reads a history. Malformed input returns a [*history.LineError]. It is faster if r has a Size method, as
-// [bytes.Reader] does.
-func Read(r io.Reader, opt Options) (History, error) { return ReadStreaming(r, opt, nil) }
+// Read reads a history. Malformed input returns a [*history.LineError].
+func Read(r io.Reader, opt Options) (History, error) {
+	var ops []history.Op
+	h, err := ReadStreaming(r, opt, func(o *history.Op) {
+		kept := o.Clone()
+		kept.Data = history.Data(strings.Clone(string(o.Data)))
+		ops = append(ops, kept)
+	})
+	h.Ops = ops
+	return h, err
+}
 
-// ReadStreaming is like [Read], but if the history is in brownout's own format, it passes each operation to take
-// instead of collecting them in Ops, because there may be millions. take must not retain its argument.
+// ReadStreaming is like [Read], but passes each operation to take instead of collecting them in Ops, because there may
+// be millions. take must not retain its argument.
 func ReadStreaming(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	br, size, err := decodeInput(r)
 	if err != nil {
@@ -263,7 +274,17 @@ func ReadStreaming(r io.Reader, opt Options, take func(*history.Op)) (History, e
 	if err != nil {
 		return History{}, err
 	}
-	b := newHistoryBuilder(&h)
+	if err := readEvents(br, &h, opt, take); err != nil {
+		return History{}, err
+	}
+	return h, nil
+}
+
+// readEvents reads a history in the format of another tool.
+func readEvents(br *bufio.Reader, h *History, opt Options, take func(*history.Op)) (err error) {
+	b := newHistoryBuilder(h)
+	defer func() { err = cmp.Or(err, b.ops.older.Close()) }()
+
 	jepsen := &jepsenReader{b: b, opt: opt}
 	switch opt.Format {
 	case Etcd:
@@ -276,14 +297,11 @@ func ReadStreaming(r io.Reader, opt Options, take func(*history.Op)) (History, e
 		head, _ := peekHead(br) // a read error is ignored here, because it recurs when the file is parsed
 		err = jepsen.read(readEDNEvents(br, isJSON(head), &jepsen.scanner))
 	}
-	if err != nil {
-		return History{}, err
+
+	if err == nil && h.DedicatedCheck == nil {
+		b.finish(opt.InitialValue, take)
 	}
-	if h.DedicatedCheck == nil {
-		b.finish()
-		h.chooseInitialValue(opt.InitialValue)
-	}
-	return h, nil
+	return err
 }
 
 func requireModel(h History, m Model) error {
@@ -387,14 +405,14 @@ func isJSON(head []byte) bool {
 func isKVLog(head []byte) bool {
 	sawOp := false
 	for r, err := range readEDNEvents(bufio.NewReader(bytes.NewReader(head)), isJSON(head), nil) {
-		d, ok := r.value.(ednMap)
-		if err != nil || !ok { // the error is reported when the file is parsed
+		d := r.fields
+		if err != nil || d == nil { // the error is reported when the file is parsed
 			break
 		}
-		_, key := d[":key"].(ednString)
-		_, value := d[":value"].(ednString)
-		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) ||
-			(!value && d[":value"] != nil) {
+		_, key := d.key.(ednString)
+		_, value := d.value.(ednString)
+		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d.function) ||
+			(!value && d.value != nil) {
 			return false
 		}
 		sawOp = true
@@ -445,14 +463,7 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 		n++
 	}
 	var err error
-	if take != nil {
-		h.linePositions, err = history.ReadEach(r, size, func(op *history.Op) { checkKind(op); take(op) })
-	} else {
-		h.Ops, h.linePositions, err = history.ReadAny(r, size)
-		for i := range h.Ops {
-			checkKind(&h.Ops[i])
-		}
-	}
+	h.linePositions, err = history.ReadEach(r, size, func(op *history.Op) { checkKind(op); take(op) })
 	if err == nil && firstInvalid >= 0 {
 		err = &history.LineError{
 			Line: h.Line(firstInvalid),

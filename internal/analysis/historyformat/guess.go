@@ -8,8 +8,11 @@ import "slices"
 func (h *History) guessModel(first []rawEvent) {
 	h.modelGuessed = h.Model == ""
 	for _, r := range first {
-		d, _ := r.value.(ednMap)
-		if _, client := d[":process"].(int64); !client || d[":type"] != keyword(":invoke") {
+		d := r.fields
+		if d == nil {
+			continue
+		}
+		if _, client := d.process.(int64); !client || d.typ != keyword(":invoke") {
 			continue
 		}
 		h.hasVersions = h.hasVersions || hasVersion(d)
@@ -19,7 +22,7 @@ func (h *History) guessModel(first []rawEvent) {
 		if h.modelGuessed && h.Model == AppendList && isWrite(d) { // a list has no writes, so :append concatenates strings
 			h.Model = KV
 		}
-		h.keyedLists = h.Model == AppendList && d[":f"] == keyword(":append") && d[":key"] == nil && isList(d[":value"])
+		h.keyedLists = h.Model == AppendList && d.function == keyword(":append") && d.key == nil && isList(d.value)
 		// Keep looking after a read, because the invocation of a read may have the value nil in any model.
 		if h.Model != "" && !isRead(d) && (h.Model != AppendList || !isKeyAndString(d)) {
 			break
@@ -31,18 +34,18 @@ func (h *History) guessModel(first []rawEvent) {
 	h.hasVersions = h.hasVersions && (h.Model == KV || h.Model == CASRegister)
 }
 
-func isRead(d ednMap) bool {
-	return slices.Contains([]any{keyword(":read"), keyword(":r"), keyword(":get")}, d[":f"])
+func isRead(d *eventFields) bool {
+	return slices.Contains([]any{keyword(":read"), keyword(":r"), keyword(":get")}, d.function)
 }
 
-func isWrite(d ednMap) bool {
-	return slices.Contains([]any{keyword(":write"), keyword(":w"), keyword(":put"), keyword(":cas")}, d[":f"])
+func isWrite(d *eventFields) bool {
+	return slices.Contains([]any{keyword(":write"), keyword(":w"), keyword(":put"), keyword(":cas")}, d.function)
 }
 
 // isKeyAndString reports whether an operation's value is [key string]. Such a string may be appended either to another
 // string or to a list.
-func isKeyAndString(d ednMap) bool {
-	pair, _ := d[":value"].([]any)
+func isKeyAndString(d *eventFields) bool {
+	pair, _ := d.value.([]any)
 	if len(pair) != 2 {
 		return false
 	}
@@ -51,17 +54,17 @@ func isKeyAndString(d ednMap) bool {
 }
 
 // modelOf returns the model that a client's event belongs to, or "" if the event fits several models.
-func modelOf(d ednMap) Model {
-	switch d[":f"] {
+func modelOf(d *eventFields) Model {
+	switch d.function {
 	case keyword(":acquire"), keyword(":lock"), keyword(":release"), keyword(":unlock"):
 		return Mutex
 	case keyword(":append"):
 		return AppendList
 	}
-	if d[":key"] != nil {
+	if d.key != nil {
 		return KV
 	}
-	pair, _ := d[":value"].([]any)
+	pair, _ := d.value.([]any)
 	if len(pair) != 2 || pair[0] == nil || isList(pair[0]) {
 		return ""
 	}
@@ -74,8 +77,8 @@ func modelOf(d ednMap) Model {
 
 // hasVersion reports whether an invocation has the value [nil value], for which the completion has [version value], as
 // in Jepsen's test of etcd's registers.
-func hasVersion(d ednMap) bool {
-	v := d[":value"]
+func hasVersion(d *eventFields) bool {
+	v := d.value
 	pair, _ := v.([]any)
 	if len(pair) == 2 && pair[0] != nil {
 		v = pair[1] // strip the key from [key value]
@@ -84,7 +87,7 @@ func hasVersion(d ednMap) bool {
 	if len(pair) != 2 || pair[0] != nil {
 		return false
 	}
-	if d[":f"] == keyword(":cas") {
+	if d.function == keyword(":cas") {
 		return isList(pair[1]) // if pair[1] is not a list, this is an unversioned cas that expects nil
 	}
 	return !isList(pair[1])

@@ -1,6 +1,7 @@
 package historyformat
 
 import (
+	"iter"
 	"slices"
 
 	"brownout/internal/history"
@@ -16,64 +17,77 @@ func initialWrite(value string) history.Op {
 	}
 }
 
-// chooseInitialValue sets the initial value of a register. given is the user's choice, which h.Ops already has.
-func (h *History) chooseInitialValue(given *string) {
+// chooseInitialValue sets the initial value of a register with the operations ops. given is the user's choice, which
+// ops already has. If it chooses a value itself, it passes the write of that value to take.
+func (h *History) chooseInitialValue(given *string, ops iter.Seq[*history.Op], take func(*history.Op)) {
 	if h.Model != CASRegister {
 		return
 	}
 
+	h.FirstUnwrittenValue = firstUnwrittenValue(ops)
 	switch {
 	case given != nil:
 		h.InitialValue = *given
-	case h.hasVersions || h.startsAsNil():
+	case h.hasVersions || h.startsAsNil(ops):
 		h.InitialValue = "nil"
 	default:
 		h.InitialValue = "0"
-		h.Ops = slices.Insert(h.Ops, 0, initialWrite("0"))
 		h.Lines = slices.Insert(h.Lines, 0, 0)
+		take(new(initialWrite("0")))
 	}
 }
 
 // startsAsNil reports whether an operation suggests an empty register, before any has found a 0 that no client wrote.
 // Without such an operation, starting as 0 allows all that starting as nil does.
-func (h *History) startsAsNil() bool {
-	if value, found := h.FirstUnwrittenValue(); found {
-		return value != "0"
+func (h *History) startsAsNil(ops iter.Seq[*history.Op]) bool {
+	if h.FirstUnwrittenValue != "" {
+		return h.FirstUnwrittenValue != "0"
 	}
-	return slices.ContainsFunc(h.Ops, func(o history.Op) bool {
+
+	for o := range ops {
 		maySwapNil := o.Kind == history.CAS && o.Outcome == history.Unknown && o.Expect == nil
 		foundNoZero := o.Blind && stringOrNil(o.Expect) == "0"
-		return maySwapNil || foundNoZero || (hasFoundValue(o) && o.Result == nil)
-	})
-}
-
-// FirstUnwrittenValue returns the first value that an operation found in a register before any client had sent a write
-// of it. Only the initial value can explain that.
-func (h *History) FirstUnwrittenValue() (value string, found bool) {
-	firstWritten := map[string]int64{}
-	for _, o := range slices.Backward(h.Ops) {
-		tookNoEffect := o.Kind == history.Get || o.Outcome == history.Fail || o.Blind
-		if o.Client >= 0 && !tookNoEffect {
-			firstWritten[stringOrNil(o.Value)] = o.Call
+		if maySwapNil || foundNoZero || (hasFoundValue(o) && o.Result == nil) {
+			return true
 		}
 	}
-
-	for _, o := range h.Ops {
-		at, written := firstWritten[stringOrNil(o.Result)]
-		if hasFoundValue(o) && (!written || at > o.Return) {
-			return stringOrNil(o.Result), true
-		}
-	}
-	return "", false
+	return false
 }
 
-func hasFoundValue(o history.Op) bool {
+// firstUnwrittenValue returns [History.FirstUnwrittenValue] for operations in call order.
+func firstUnwrittenValue(ops iter.Seq[*history.Op]) string {
+	written := map[string]bool{}
+	var unexplained []history.Op // the operations that found a value of which no write has been called yet
+	for o := range ops {
+		if len(unexplained) > 0 && unexplained[0].Return < o.Call {
+			break
+		}
+
+		if hasFoundValue(o) && !written[stringOrNil(o.Result)] {
+			unexplained = append(unexplained, *o)
+		}
+		if tookNoEffect := o.Kind == history.Get || o.Outcome == history.Fail || o.Blind; o.Client < 0 || tookNoEffect {
+			continue
+		}
+		written[stringOrNil(o.Value)] = true
+		unexplained = slices.DeleteFunc(unexplained, func(read history.Op) bool {
+			return o.Call <= read.Return && stringOrNil(read.Result) == stringOrNil(o.Value)
+		})
+	}
+
+	if len(unexplained) == 0 {
+		return ""
+	}
+	return stringOrNil(unexplained[0].Result)
+}
+
+func hasFoundValue(o *history.Op) bool {
 	return o.Outcome == history.OK && (o.Kind == history.Get || o.Swapped)
 }
 
-// OpsStartingAs returns the operations of a register with another initial value.
-func (h *History) OpsStartingAs(value string) []history.Op {
-	ops := slices.DeleteFunc(slices.Clone(h.Ops), func(o history.Op) bool { return o.Client < 0 })
+// StartingAs returns the operations of a register with another initial value. It overwrites ops.
+func StartingAs(value string, ops []history.Op) []history.Op {
+	ops = slices.DeleteFunc(ops, func(o history.Op) bool { return o.Client < 0 })
 	if value == "nil" {
 		return ops
 	}

@@ -1,15 +1,21 @@
 package historyformat
 
-import "cmp"
+import (
+	"cmp"
+	"sync"
+)
 
 // numEventsForModelGuess is the number of events at the beginning of a history from which its model is inferred.
 const numEventsForModelGuess = 5000
+
+// eventsPerBatch is the number of later events that are processed at a time, while the next ones are parsed.
+const eventsPerBatch = 500
 
 // A jepsenReader builds a history from the events of one of Jepsen's formats.
 type jepsenReader struct {
 	b       *historyBuilder
 	opt     Options
-	scanner txnScanner
+	scanner eventScanner
 
 	collector *opCollector // nil for a model that is checked for linearizability
 	workload  workloadDetector
@@ -19,25 +25,39 @@ type jepsenReader struct {
 // read processes all events. It continues after an event that does not fit the model, because later events may show
 // that the history is of another workload, which makes a more useful error.
 func (j *jepsenReader) read(all rawEventSeq) error {
-	var first []rawEvent
+	var batch []rawEvent
 	var readErr error // an error after which the file cannot be read further
+	var processing sync.WaitGroup
+	hasModel := false
 	for r, err := range all {
-		readErr = err
-		if err != nil || j.hasFinalError() {
+		if readErr = err; err != nil {
 			break
 		}
-		if len(first) == numEventsForModelGuess {
-			j.addRawEvent(r)
+
+		batch = append(batch, r)
+		if !hasModel && len(batch) == numEventsForModelGuess {
+			j.chooseModel(batch)
+			hasModel = true
+		}
+		if !hasModel || len(batch) < eventsPerBatch {
 			continue
 		}
-		first = append(first, r)
-		if len(first) == numEventsForModelGuess {
-			j.processFirstEvents(first)
+
+		processing.Wait()
+		if j.hasFinalError() {
+			break
 		}
+		full := batch
+		processing.Go(func() { j.addRawEvents(full) })
+		batch = make([]rawEvent, 0, eventsPerBatch)
 	}
-	if len(first) < numEventsForModelGuess {
-		j.processFirstEvents(first)
+
+	processing.Wait()
+	if !hasModel {
+		j.chooseModel(batch)
 	}
+	j.addRawEvents(batch)
+
 	if err := cmp.Or(j.workload.unsupportedError(j.b.h.Model), j.modelErr, readErr); err != nil || j.collector == nil {
 		return err
 	}
@@ -49,13 +69,12 @@ func (j *jepsenReader) hasFinalError() bool {
 	return j.workload.identifiedErr != nil || (j.collector != nil && j.modelErr != nil)
 }
 
-// processFirstEvents chooses the model and processes the first events.
-func (j *jepsenReader) processFirstEvents(first []rawEvent) {
+func (j *jepsenReader) chooseModel(first []rawEvent) {
 	h := j.b.h
 	h.Model = cmp.Or(h.Model, detectDedicatedCheckModel(first))
 	if h.Model.hasDedicatedCheck() {
 		j.collector = newOpCollector(j.b, j.opt, first)
-		j.scanner.enabled = h.Model == ListAppend
+		j.scanner.readsSteps = h.Model == ListAppend
 	} else {
 		if h.Format != KVLog {
 			h.guessModel(first)
@@ -64,7 +83,10 @@ func (j *jepsenReader) processFirstEvents(first []rawEvent) {
 		h.failedCASMismatches = j.opt.FailedCASMismatches
 		j.modelErr = j.b.addInitialState(j.opt.InitialValue)
 	}
-	for _, r := range first {
+}
+
+func (j *jepsenReader) addRawEvents(events []rawEvent) {
+	for _, r := range events {
 		j.addRawEvent(r)
 	}
 }
@@ -75,10 +97,10 @@ func (j *jepsenReader) addRawEvent(r rawEvent) {
 	case j.collector != nil:
 		j.modelErr = j.collector.addRawEvent(r)
 	case !j.workload.observe(r) && j.modelErr == nil:
-		var e *event
-		e, j.modelErr = parseEDNEvent(j.b.h, r.line, r.value)
-		if e != nil && j.modelErr == nil {
-			j.modelErr = j.b.addEvent(e)
+		e := event{line: r.line}
+		var isClient bool
+		if isClient, j.modelErr = e.parse(j.b.h, r); isClient && j.modelErr == nil {
+			j.modelErr = j.b.addEvent(&e)
 		}
 	}
 }

@@ -39,27 +39,14 @@ func (r *ednReader) parseJSONAtom(w string) (any, error) {
 	return symbol(w), nil
 }
 
-// jsonEventToEDN converts a JSON event to the form of an EDN event, replacing strings with keywords where EDN uses
-// keywords.
-func jsonEventToEDN(v any) any {
-	object, ok := v.(ednMap)
-	if !ok {
-		return v
+// jsonField returns a field of a JSON event. It replaces a string with a keyword where EDN uses a keyword.
+func jsonField(object ednMap, name string) (v any, found bool) {
+	if v, found = object[`"`+name+`"`]; !found {
+		v, found = object[`":`+name+`"`]
 	}
-	d := ednMap{}
-	for _, name := range []string{"process", "type", "f", "value", "key", "time"} {
-		v, ok := object[`"`+name+`"`]
-		if !ok {
-			v, ok = object[`":`+name+`"`]
-		}
-		if !ok {
-			continue
-		}
-		if s, text := v.(ednString); text &&
-			(name == "type" || name == "f" || (name == "process" && keywordName(s) == "nemesis")) {
-			v = keyword(":" + keywordName(s))
-		}
-		d[":"+name] = v
+	if s, text := v.(ednString); text &&
+		(name == "type" || name == "f" || (name == "process" && keywordName(s) == "nemesis")) {
+		v = keyword(":" + keywordName(s))
 	}
-	return d
+	return v, found
 }

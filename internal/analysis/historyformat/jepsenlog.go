@@ -65,7 +65,7 @@ func readLog(r io.Reader, yield func(rawEvent) bool) error {
 			return &history.LineError{Line: line.Number, Err: err}
 		}
 		sawOperation = true
-		if !yield(rawEvent{line.Number, d}) {
+		if !yield(rawEvent{line: line.Number, fields: d}) {
 			return nil
 		}
 	}
@@ -117,7 +117,7 @@ func cutLoggerPrefix(line string) (message string, ok bool) {
 }
 
 // parseOperation parses a log line. It returns nil if the line holds no operation.
-func (form *logLineStyle) parseOperation(line string) (ednMap, error) {
+func (form *logLineStyle) parseOperation(line string) (*eventFields, error) {
 	lineForm := noPrefixStyle
 	if message, ok := cutLoggerPrefix(line); ok && *form != noPrefixStyle {
 		lineForm = loggerPrefixStyle
@@ -138,43 +138,42 @@ func (form *logLineStyle) parseOperation(line string) (ednMap, error) {
 		(f == "" || !slices.Contains([]string{":invoke", ":ok", ":fail", ":info"}, typ)) {
 		return nil, nil
 	}
-	d := ednMap{":process": keyword(process), ":type": keyword(typ)}
+	d := &eventFields{process: keyword(process), typ: keyword(typ), hasProcess: true, hasType: true, hasFunction: true}
 	if err == nil {
-		d[":process"] = number
+		d.process = number
 	}
 	*form = lineForm
-	if d[":process"] == nemesisProcess {
-		d[":f"] = nil
+	if d.process == nemesisProcess {
 		return d, nil
 	}
 	if !strings.HasPrefix(f, ":") {
 		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE",
 			abbreviate([]byte(line)))
 	}
-	d[":f"] = keyword(f)
+	d.function = keyword(f)
 	return d, parseLogValue(d, rest)
 }
 
-// parseLogValue parses the value at the start of text into d[":value"]. Any text after the value becomes d[":error"].
-func parseLogValue(d ednMap, text string) error {
-	r := &ednReader{br: bufio.NewReader(strings.NewReader(text)), line: 1}
+// parseLogValue parses the value at the start of text into d.value. Any text after the value becomes d.failure.
+func parseLogValue(d *eventFields, text string) error {
+	r := &ednReader{br: bufio.NewReaderSize(strings.NewReader(text), len(text)), line: 1}
 	v, err := r.readValue()
-	if needsValue := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {
+	if needsValue := d.typ == keyword(":ok") || d.typ == keyword(":invoke"); err != nil && err != io.EOF {
 		if needsValue && !utf8.ValidString(text) {
 			return errors.New("text is not UTF-8: " + textfile.Remedy)
 		}
 		if needsValue {
-			return fmt.Errorf("%s of %q, which is not a value", d[":f"], abbreviate([]byte(text)))
+			return fmt.Errorf("%s of %q, which is not a value", d.function, abbreviate([]byte(text)))
 		}
-		d[":error"] = ednString(text)
+		d.failure = ednString(text)
 		return nil
 	}
 	if w, isSymbol := v.(symbol); isSymbol && !isNumber(string(w)) {
-		return fmt.Errorf("%s of %q: want a number, a string or nil", d[":f"], string(w))
+		return fmt.Errorf("%s of %q: want a number, a string or nil", d.function, string(w))
 	}
-	d[":value"] = v
-	if more, _ := io.ReadAll(r.br); len(bytes.TrimSpace(more)) > 0 {
-		d[":error"] = ednString(bytes.TrimSpace(more))
+	d.value = v
+	if more, _ := r.br.Peek(r.br.Buffered()); len(bytes.TrimSpace(more)) > 0 { // the buffer holds all of text
+		d.failure = ednString(bytes.TrimSpace(more))
 	}
 	return nil
 }

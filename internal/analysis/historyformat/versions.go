@@ -14,8 +14,8 @@ import (
 // the previous version. It does so only for keys where it is certain which value was written with which version.
 func (b *historyBuilder) applyVersions() {
 	keys := map[string][]int{}
-	for i := range b.h.Ops {
-		if o := &b.h.Ops[i]; o.Client != -1 {
+	for i, o := range b.ops.recent {
+		if o.Client != -1 {
 			keys[o.Key] = append(keys[o.Key], i)
 		}
 	}
@@ -45,7 +45,7 @@ type keyVersions struct {
 // version or if the key is deleted.
 func (v *keyVersions) collectVersions() bool {
 	for _, i := range v.opIndexes {
-		o := &v.b.h.Ops[i]
+		o := v.b.ops.recent[i]
 		n := v.b.opVersions[i]
 		switch {
 		case o.Kind == history.Delete:
@@ -94,7 +94,7 @@ func (v *keyVersions) rewriteOps() {
 		return &s
 	}
 	for _, i := range v.opIndexes {
-		o := &v.b.h.Ops[i]
+		o := v.b.ops.recent[i]
 		n := v.b.opVersions[i]
 		switch {
 		case o.Outcome == history.Fail || (o.Kind == history.Get && o.Result == nil):

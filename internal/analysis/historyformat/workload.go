@@ -72,12 +72,12 @@ const useElleMessageFormat = "transactions (:f %s) without appends are not suppo
 
 // observe processes the next event. It reports whether the workload has been identified for certain.
 func (w *workloadDetector) observe(r rawEvent) bool {
-	d, _ := r.value.(ednMap)
-	if d == nil || d[":process"] == nemesisProcess {
+	d := r.fields
+	if d == nil || d.process == nemesisProcess {
 		return false
 	}
-	f := keywordName(d[":f"])
-	value := d[":value"]
+	f := keywordName(d.function)
+	value := d.value
 	steps := txnStepFunctions(value)
 	switch {
 	case workloadByFunction[f] != "":
@@ -102,9 +102,9 @@ func (w *workloadDetector) observe(r rawEvent) bool {
 		if w.addLine == 0 {
 			w.addLine = r.line
 		}
-	case isRead(d) && d[":type"] == keyword(":ok"):
+	case isRead(d) && d.typ == keyword(":ok"):
 		w.observeRead(r.line, value)
-	case d[":type"] == keyword(":invoke"):
+	case d.typ == keyword(":invoke"):
 		s := shapeOf(value)
 		if f == "cas" { // the [from to] pair of a cas is not part of the value
 			s.depth--

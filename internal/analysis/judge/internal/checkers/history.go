@@ -47,19 +47,7 @@ func CheckHistory(
 	limits.Untimed = h.Untimed
 	limits.Names = &h
 	limits.Lock = h.Model == historyformat.Mutex
-	var res checker.Result
-	var findings []checker.Finding
-	weaker := kv.Levels
-	if h.Format == historyformat.Brownout {
-		findings, err = kv.Findings(ctx, limits)
-		res = kv.Consistency()
-	} else {
-		res, err = checker.Check(ctx, h.Ops, limits)
-		findings = []checker.Finding{res.Finding(h.Ops)}
-		weaker = func(ctx context.Context, mode func(*history.Op) string) ([]checker.Level, error) {
-			return checker.LevelsContext(ctx, h.Ops, mode)
-		}
-	}
+	findings, err := kv.Findings(ctx, limits)
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
 		return run.Consistency{}, &history.LineError{
 			Line: h.Line(file.filePosition(e.Index)),
@@ -69,6 +57,7 @@ func CheckHistory(
 	if err != nil {
 		return run.Consistency{}, err
 	}
+	res := kv.Consistency()
 	c := ConvertConsistency(res)
 	c.Model = string(h.Model)
 	c.Format = string(h.Format)
@@ -82,25 +71,29 @@ func CheckHistory(
 		c.Violations[i].Untimed = h.Untimed
 	}
 	if h.InitialValue != "" && len(c.Violations) > 0 {
-		c.Violations[0].Context = append(c.Violations[0].Context, registerHints(ctx, &h, res.Conflicts[0], limits)...)
+		c.Violations[0].Context = append(c.Violations[0].Context, registerHints(ctx, &h, kv, limits)...)
 	}
 	if res.Verdict == checker.Illegal && !h.Untimed {
-		c.Levels = ConvertConsistencyLevels(weaker(ctx, func(*history.Op) string { return "all" }))
+		c.Levels = ConvertConsistencyLevels(kv.Levels(ctx, func(*history.Op) string { return "all" }))
 	}
 	AddEvidence(&c, CheckFromFinding(findings[0]))
 	return c, ctx.Err()
 }
 
 // registerHints returns the facts about a test that its history does not record, and that may explain a conflict.
-func registerHints(ctx context.Context, h *historyformat.History, c checker.Conflict, limits checker.Options) []string {
-	if value, found := h.FirstUnwrittenValue(); found && value != h.InitialValue {
-		if res, err := checker.Check(ctx, h.OpsStartingAs(value), limits); err == nil && res.Verdict == checker.OK {
+func registerHints(
+	ctx context.Context, h *historyformat.History, kv *checker.KeyValue, limits checker.Options,
+) []string {
+	if value := h.FirstUnwrittenValue; value != "" && value != h.InitialValue {
+		res, err := checker.Check(ctx, historyformat.StartingAs(value, kv.All()), limits)
+		if err == nil && kv.Err() == nil && res.Verdict == checker.OK {
 			return []string{"the only conflicts are reads of " + value + " before any write; " +
 				"if that was the initial value, set it with --init"}
 		}
 	}
 
-	if slices.ContainsFunc(c.Core, func(o history.Op) bool { return o.Kind == history.Get && o.Result == nil }) {
+	core := kv.Consistency().Conflicts[0].Core
+	if slices.ContainsFunc(core, func(o history.Op) bool { return o.Kind == history.Get && o.Result == nil }) {
 		return []string{"if nil stands for a result that was not recorded, add --assume unrecorded-reads"}
 	}
 	return nil

@@ -58,9 +58,9 @@ func (a Assumptions) watchOptions() watch.Options {
 	return watch.Options{Consecutive: a.Consecutive, SoleCompactor: a.SoleCompactor, AllCuts: a.NoFaults}
 }
 
-// A historyFile collects the operations of a history in brownout's own format. The data model of the history (keys,
-// watches, leases and so on) may become clear only at the end of the file, so every operation is kept: range reads in
-// rangeReads, and all others in the key-value checker.
+// A historyFile collects the operations of a history file. The data model of the history (keys, watches, leases and
+// so on) may become clear only at the end of the file, so every operation is kept: range reads in rangeReads, and all
+// others in the key-value checker.
 type historyFile struct {
 	kv          *checker.KeyValue
 	model       historyformat.Model // the data model; "" as long as all operations belong to the key-value workload

@@ -13,9 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A txnHistoryFile receives the operations of a history in brownout's own format. The first operation determines
-// whether the history consists of transactions. Transactions go directly to their checker, without being copied or
-// sorted.
+// A txnHistoryFile receives the operations of a history file. The first operation determines whether the history
+// consists of transactions. Transactions go directly to their checker, without being copied or sorted.
 type txnHistoryFile struct {
 	format    historyformat.Options
 	addOther  func(*history.Op) // receives the operations if the history is not transactional
@@ -51,7 +50,7 @@ func (f *txnHistoryFile) finish(h *historyformat.History) error {
 		h.Model = historyformat.ListAppend
 		h.DedicatedCheck = historyformat.NewTransactionCheck(f.checker)
 	case f.format.Isolation != "" && h.Model != historyformat.ListAppend &&
-		(f.numOps > 0 || len(h.Ops) > 0 || h.DedicatedCheck != nil):
+		(f.numOps > 0 || h.DedicatedCheck != nil):
 		return errors.New("--isolation applies only to list-append transactions, and this history has none: " +
 			"remove the flag")
 	}

@@ -10,7 +10,6 @@ import (
 	"brownout/checker/txn"
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/analysis/judge/internal/judgetest"
-	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -79,8 +78,7 @@ func TestIsolationFlagRequiresTransactions(t *testing.T) {
 		wantError bool
 	}{
 		{"an empty file", 0, historyformat.History{}, false},
-		{"brownout's format", 1, historyformat.History{}, true},
-		{"a foreign register", 0, historyformat.History{Ops: make([]history.Op, 1)}, true},
+		{"key-value operations", 1, historyformat.History{}, true},
 		{"a bank", 0, historyformat.History{Model: historyformat.Bank, DedicatedCheck: own}, true},
 		{"foreign transactions", 0, historyformat.History{Model: historyformat.ListAppend, DedicatedCheck: own}, false},
 	} {

@@ -7,69 +7,122 @@ import (
 	"brownout/checker/txn"
 )
 
-// A txnScanner is a fast path for the usual events of a list-append history, in EDN or JSON. It leaves everything else,
-// and every error, to the [ednReader].
-type txnScanner struct {
-	enabled, json bool
+// An eventScanner is a fast path for the usual events of a history, in EDN or JSON. It leaves everything else, and
+// every error, to the [ednReader].
+type eventScanner struct {
+	json       bool
+	readsSteps bool // whether the values are transactions, for [eventFields.steps]
 
 	text  []byte
 	pos   int
-	event clientEvent
-	// values is the backing array of the lists that the current event's steps read.
+	event *eventFields
+	steps []txn.Step
+	// values holds the list that the current step read.
 	values []int64
 	// fieldNames holds the names of the current event's fields so far, to detect duplicates.
 	fieldNames [][]byte
 }
 
 // scanEvent consumes the reader's next event and returns it, or consumes nothing and returns nil.
-func (s *txnScanner) scanEvent(r *ednReader) *clientEvent {
-	if s == nil || !s.enabled {
+func (s *eventScanner) scanEvent(r *ednReader) *eventFields {
+	if s == nil {
 		return nil
+	}
+	if r.br.Buffered() < r.br.Size()/8 {
+		_, _ = peekHead(r.br) // fill the buffer; a read error recurs when the reader gets to it
 	}
 	s.text, _ = r.br.Peek(r.br.Buffered()) // cannot fail, because it peeks only at buffered bytes
 	s.pos = 0
 	s.json = r.isJSON
-	s.event = clientEvent{time: -1, process: -1, function: "txn", steps: s.event.steps[:0]}
-	s.values = s.values[:0]
+	s.event = &eventFields{}
+	s.steps = s.steps[:0]
 	s.fieldNames = s.fieldNames[:0]
-	if !s.consume('{') || !s.readItemsUntil('}', s.readField) || s.event.process < 0 || s.event.typ == "" ||
-		len(s.event.steps) == 0 {
+
+	if tag := []byte("#jepsen.history.Op"); bytes.HasPrefix(s.text, tag) {
+		s.pos = len(tag)
+	}
+	if s.pos == len(s.text) || s.text[s.pos] != '{' {
 		return nil
 	}
+	s.pos++
+	if !s.readItemsUntil('}', s.readField) {
+		return nil
+	}
+
 	r.line += bytes.Count(s.text[:s.pos], []byte("\n"))
 	_, _ = r.br.Discard(s.pos) // cannot fail, because the bytes were just peeked
-	return &s.event
+	return s.event
 }
 
 // readField reads one field of an event, with its value, into s.event. It reports whether the field is one that the
 // scanner supports.
-func (s *txnScanner) readField() (ok bool) {
+func (s *eventScanner) readField() (ok bool) {
 	name := s.readName()
 	if name == nil || slices.ContainsFunc(s.fieldNames, func(seen []byte) bool { return bytes.Equal(seen, name) }) {
 		return false
 	}
 	s.fieldNames = append(s.fieldNames, name)
-	switch string(name) {
-	case "process":
-		s.event.process, ok = s.readNumber()
-	case "time":
-		s.event.time, ok = s.readNumber()
-	case "f":
-		ok = string(s.readName()) == "txn"
-	case "type":
-		s.event.typ, ok = eventTypes[string(s.readName())]
-	case "value":
-		ok = s.consume('[') && s.readItemsUntil(']', s.readStep)
+
+	var v any
+	switch field := string(name); {
+	case field == "type" || field == "f":
+		v, ok = s.readKeyword()
+	case field == "process":
+		v, ok = s.readNumber()
+	case field == "value" && s.readsSteps:
+		ok = s.consume('[') && s.readItemsUntil(']', s.readStep) && len(s.steps) > 0
+		s.event.steps = slices.Clone(s.steps)
 	default:
-		ok = s.skipAtom() || (s.consume('[') && s.readItemsUntil(']', s.skipAtom))
+		v, ok = s.readValue(1)
 	}
+	s.event.set(string(name), v)
 	return ok
 }
 
-var eventTypes = map[string]string{"invoke": "invoke", "ok": "ok", "fail": "fail", "info": "info"}
+// commonKeywords saves the allocation of the keywords that most events have.
+var commonKeywords = map[string]any{
+	"invoke": keyword(":invoke"),
+	"ok":     keyword(":ok"),
+	"fail":   keyword(":fail"),
+	"read":   keyword(":read"),
+	"write":  keyword(":write"),
+	"cas":    keyword(":cas"),
+	"txn":    keyword(":txn"),
+}
+
+// readKeyword reads an EDN keyword or, in JSON, the equivalent string.
+func (s *eventScanner) readKeyword() (any, bool) {
+	name := s.readName()
+	if v := commonKeywords[string(name)]; v != nil {
+		return v, true
+	}
+	return keyword(":" + string(name)), name != nil
+}
+
+// readValue reads a number, string, keyword or nil, or a vector of such values. depth counts the open brackets.
+func (s *eventScanner) readValue(depth int) (v any, ok bool) {
+	switch s.peek() {
+	case 'n':
+		return nil, s.consumeNil()
+	case ':':
+		return s.readKeyword()
+	case '"':
+		text := s.readQuotedString()
+		return ednString(text), text != nil
+	case '[':
+		s.pos++
+		items := make([]any, 0, 2)
+		for ok = depth < maxNestingDepth; ok && !s.consume(']'); {
+			v, ok = s.readValue(depth + 1)
+			items = append(items, v)
+		}
+		return items, ok
+	}
+	return s.readNumber()
+}
 
 // readStep reads one step of a transaction, such as [:append 5 1], and reports whether it succeeded.
-func (s *txnScanner) readStep() (ok bool) {
+func (s *eventScanner) readStep() (ok bool) {
 	if !s.consume('[') {
 		return false
 	}
@@ -78,16 +131,16 @@ func (s *txnScanner) readStep() (ok bool) {
 	if step.Append {
 		step.Value, ok = s.readNumber()
 	} else if string(f) == "r" {
-		from := len(s.values)
+		s.values = s.values[:0]
 		ok = s.consumeNil() || (s.consume('[') && s.readItemsUntil(']', s.readElement))
-		step.List = s.values[from:]
+		step.List = slices.Clone(s.values)
 	}
-	s.event.steps = append(s.event.steps, step)
+	s.steps = append(s.steps, step)
 	return ok && step.Key != "" && s.consume(']')
 }
 
 // readKey reads a key and returns it as [formatKey] would format it. It returns "" if there is no key.
-func (s *txnScanner) readKey() string {
+func (s *eventScanner) readKey() string {
 	quoted := s.peek() == '"'
 	from := s.pos
 	if quoted {
@@ -101,20 +154,14 @@ func (s *txnScanner) readKey() string {
 }
 
 // readElement reads one integer of a list into s.values, and reports whether it succeeded.
-func (s *txnScanner) readElement() bool {
+func (s *eventScanner) readElement() bool {
 	n, ok := s.readNumber()
 	s.values = append(s.values, n)
 	return ok
 }
 
-// skipAtom skips a number, string, keyword or nil, and reports whether there was one.
-func (s *txnScanner) skipAtom() bool {
-	_, ok := s.readNumber()
-	return ok || s.readQuotedString() != nil || s.readName() != nil || s.consumeNil()
-}
-
 // readItemsUntil calls item until it reaches the closing bracket end. It reports whether all calls succeeded.
-func (s *txnScanner) readItemsUntil(end byte, item func() bool) bool {
+func (s *eventScanner) readItemsUntil(end byte, item func() bool) bool {
 	for !s.consume(end) {
 		if !item() {
 			return false
@@ -124,7 +171,7 @@ func (s *txnScanner) readItemsUntil(end byte, item func() bool) bool {
 }
 
 // peek skips separators and returns the next byte, or 0.
-func (s *txnScanner) peek() byte {
+func (s *eventScanner) peek() byte {
 	for ; s.pos < len(s.text); s.pos++ {
 		if c := s.text[s.pos]; !isSeparator(c) && (c != ':' || !s.json) {
 			return c
@@ -136,7 +183,7 @@ func (s *txnScanner) peek() byte {
 func isSeparator(c byte) bool { return c == ' ' || c == ',' || c == '\n' || c == '\r' || c == '\t' }
 
 // consume skips the next byte if it is c, and reports whether it was.
-func (s *txnScanner) consume(c byte) bool {
+func (s *eventScanner) consume(c byte) bool {
 	if s.peek() != c {
 		return false
 	}
@@ -146,7 +193,7 @@ func (s *txnScanner) consume(c byte) bool {
 
 // endTokenAt advances to the offset end if a token ends there, and reports whether it advanced. The methods below use
 // it to consume either a whole token or nothing.
-func (s *txnScanner) endTokenAt(end int) bool {
+func (s *eventScanner) endTokenAt(end int) bool {
 	if end >= len(s.text) || (!isSeparator(s.text[end]) && s.text[end] != ']' && s.text[end] != '}') {
 		return false
 	}
@@ -155,7 +202,7 @@ func (s *txnScanner) endTokenAt(end int) bool {
 }
 
 // readNumber reads a non-negative integer of up to 18 digits without a leading zero.
-func (s *txnScanner) readNumber() (n int64, ok bool) {
+func (s *eventScanner) readNumber() (n int64, ok bool) {
 	first := s.peek()
 	end := s.pos
 	for ; end < len(s.text) && s.text[end]-'0' < 10; end++ {
@@ -166,7 +213,7 @@ func (s *txnScanner) readNumber() (n int64, ok bool) {
 }
 
 // consumeNil skips the next token if it is nil, or null in JSON, and reports whether it was.
-func (s *txnScanner) consumeNil() bool {
+func (s *eventScanner) consumeNil() bool {
 	word := "nil"
 	if s.json {
 		word = "null"
@@ -175,7 +222,7 @@ func (s *txnScanner) consumeNil() bool {
 }
 
 // readName reads an EDN keyword or, in JSON, the equivalent string.
-func (s *txnScanner) readName() []byte {
+func (s *eventScanner) readName() []byte {
 	if s.json {
 		return s.readQuotedString()
 	}
@@ -195,7 +242,7 @@ func (s *txnScanner) readName() []byte {
 
 // readQuotedString reads an ASCII string that has no escapes and does not begin with a colon. It returns nil for
 // anything else.
-func (s *txnScanner) readQuotedString() []byte {
+func (s *eventScanner) readQuotedString() []byte {
 	if s.peek() != '"' {
 		return nil
 	}
