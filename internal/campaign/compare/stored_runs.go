@@ -1,13 +1,10 @@
 package compare
 
 import (
-	"encoding/json"
-	"fmt"
 	"maps"
 	"math"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
@@ -87,7 +84,7 @@ var storedRunMetrics = []struct {
 	{"p50", func(o run.Ops) float64 { return float64(servedLatency(o).P50) }},
 	{"p90", func(o run.Ops) float64 { return float64(servedLatency(o).P90) }},
 	{"p99", func(o run.Ops) float64 { return float64(servedLatency(o).P99) }},
-	{"throughput", func(o run.Ops) float64 { return o.Throughput() }},
+	{"throughput", run.Ops.Throughput},
 }
 
 // servedLatency returns the latency quantiles of operations. It returns zero quantiles if most operations were refused,
@@ -242,10 +239,10 @@ func settingDifferences(a, b StoredRun) []Difference {
 		p.Ops = plan.Ops{}
 		p.Version = ""
 		all := map[string]string{}
-		flatten(all, "", p)
-		flatten(all, "host", m.Host)
-		flatten(all, "target", m.Target)
-		flatten(all, "brownout", m.Version)
+		run.Flatten(all, "", p)
+		run.Flatten(all, "host", m.Host)
+		run.Flatten(all, "target", m.Target)
+		run.Flatten(all, "brownout", m.Version)
 		return all
 	}
 	as := flat(a)
@@ -258,30 +255,4 @@ func settingDifferences(a, b StoredRun) []Difference {
 		}
 	}
 	return out
-}
-
-// flatten stores each leaf value of v's JSON form in all, keyed by its path.
-func flatten(all map[string]string, path string, v any) {
-	b, _ := json.Marshal(v) // Marshaling these plain types cannot fail.
-	var tree any
-	_ = json.Unmarshal(b, &tree)
-	var walk func(path string, v any)
-	walk = func(path string, v any) {
-		switch v := v.(type) {
-		case map[string]any:
-			for name, child := range v {
-				walk(strings.TrimPrefix(path+"."+name, "."), child)
-			}
-		case []any:
-			for i, child := range v {
-				walk(fmt.Sprintf("%s[%d]", path, i), child)
-			}
-		case nil, string:
-			all[path] = fmt.Sprint(v)
-		default:
-			b, _ := json.Marshal(v)
-			all[path] = string(b)
-		}
-	}
-	walk(path, tree)
 }

@@ -25,6 +25,8 @@ type Summary struct {
 	P99Slowdown  float64  `json:"factor"`             // p99 in the fault phase divided by the baseline's; 0 if unknown
 	IsLowerBound bool     `json:"at_least,omitempty"` // applies to P99Slowdown
 	Lacks        []string `json:"lacks"`              // descriptions of the data that could not be read, with the reasons
+	// Settings lists those in which the run differs from other runs of its scenario, as PATH=VALUE.
+	Settings []string `json:"settings,omitempty"`
 }
 
 // Values of Summary.Verdict for runs without a verdict.

@@ -26,13 +26,34 @@ type runIndex struct {
 
 // A cachedSummary is a run's summary, with the state of the result and manifest files that it was made from.
 type cachedSummary struct {
-	files [2]fileState
+	files    [2]fileState
+	settings map[string]string // see [readSettings]
 	html.Summary
 }
 
 type fileState struct {
 	size    int64
 	modTime time.Time
+}
+
+// openRuns opens dir, or its subdirectory of runs if it has one and no run of its own, as a sweep's directory does.
+func openRuns(dir string) (*os.Root, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+
+	entries, _ := fs.ReadDir(root.FS(), ".") // The list of runs reports this error.
+	isRun := func(e fs.DirEntry) bool { return run.IsRunDir(run.FS(filepath.Join(dir, e.Name()))) }
+	if slices.ContainsFunc(entries, isRun) {
+		return root, nil
+	}
+
+	runs, err := root.OpenRoot(run.StoreDir)
+	if err != nil {
+		return root, nil
+	}
+	return runs, root.Close()
 }
 
 // open returns a run's directory.
@@ -56,7 +77,7 @@ func (r *runIndex) summaries(now time.Time) ([]html.Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := make([]*html.Summary, len(entries))
+	found := make([]*cachedSummary, len(entries))
 	var wg sync.WaitGroup
 	workers := make(chan struct{}, 8)
 	for i, e := range entries {
@@ -70,30 +91,25 @@ func (r *runIndex) summaries(now time.Time) ([]html.Summary, error) {
 		})
 	}
 	wg.Wait()
-	out := []html.Summary{}
-	// Run names begin with their start time, so reverse order is newest first.
-	for _, s := range slices.Backward(found) {
-		if s != nil {
-			out = append(out, *s)
-		}
-	}
-	return out, nil
+
+	slices.Reverse(found) // Run names begin with their start time, so reverse order is newest first.
+	return withDifferingSettings(slices.DeleteFunc(found, func(s *cachedSummary) bool { return s == nil })), nil
 }
 
 // summary returns the summary of a directory entry, or nil if the entry is not a run.
-func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
+func (r *runIndex) summary(e fs.DirEntry, now time.Time) *cachedSummary {
 	name := e.Name()
 	if e.Type()&fs.ModeSymlink != 0 {
 		if _, err := r.root.Stat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
 			to, _ := r.root.Readlink(name) // If Readlink fails, the message only lacks the link's target.
-			return &html.Summary{
+			return &cachedSummary{Summary: html.Summary{
 				Run: name, Verdict: html.VerdictLinkedOutside,
 				Headline: fmt.Sprintf("This is a link to %s, "+
 					"outside this directory. Run brownout serve on the directory that contains it.",
 					to), Lacks: []string{},
-			}
+			}}
 		}
 	}
 	var files [2]fileState
@@ -106,17 +122,17 @@ func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
 	k, ok := r.cache[name]
 	r.mu.Unlock()
 	if ok && k.files == files {
-		return &k.Summary
+		return &k
 	}
 	fsys, err := r.open(name)
 	if err != nil {
 		return nil
 	}
-	s := html.Summarize(fsys, now)
+	s := cachedSummary{files, readSettings(fsys), html.Summarize(fsys, now)}
 	s.Run = name
 	if s.Verdict != html.VerdictRunning {
 		r.mu.Lock()
-		r.cache[name] = cachedSummary{files, s}
+		r.cache[name] = s
 		r.mu.Unlock()
 	}
 	return &s

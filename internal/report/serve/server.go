@@ -42,7 +42,7 @@ func New(folder, address string) (*Site, error) {
 	if err != nil {
 		return nil, fmt.Errorf("address %q: want HOST:PORT, as in 127.0.0.1:7777", address)
 	}
-	root, err := os.OpenRoot(folder)
+	root, err := openRuns(folder)
 	if err != nil {
 		return nil, err
 	}

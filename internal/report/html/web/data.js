@@ -64,6 +64,7 @@
  * @property {string} cause
  * @property {number} factor 0 if it is not known
  * @property {boolean} [at_least] the factor is only a lower bound
+ * @property {string[]} [settings] those in which it differs from other runs of its scenario
  * @property {string[]} lacks
  */
 

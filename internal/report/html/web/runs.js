@@ -16,6 +16,7 @@ function find(id, type) {
 const form = find("form", HTMLFormElement);
 const body = find("runs", HTMLTableElement).tBodies[0];
 const trouble = find("trouble", HTMLElement);
+const jump = find("jump", HTMLButtonElement);
 const most = 6; // runs side by side, as the server draws them
 
 /** What is shown, apart from what the form's fields hold. */
@@ -60,14 +61,14 @@ function row(run) {
 		const link = document.createElement("a");
 		link.href = `runs/${encodeURIComponent(run.run)}/report.html`;
 		link.textContent = run.scenario || run.run;
-		scenario.append(link, element("small", run.target));
+		scenario.append(link, element("small", run.run), element("small", run.target));
+		for (const setting of run.settings ?? []) scenario.append(element("small", setting, "setting"));
 	}
 	const what = element("td", run.headline, "what");
 	for (const text of run.notes ?? []) what.append(element("small", text, "lacks"));
 	if (run.cause) what.append(element("small", `Diagnosis: ${run.cause}`));
 	for (const text of run.lacks) what.append(element("small", `Missing: ${text}`, "lacks"));
 	const time = element("td", run.started.replace(" UTC", ""), "time");
-	time.title = run.run;
 	tr.append(choose, time, scenario, element("td", verdictWords(run.verdict), `result ${run.verdict}`), what, element("td", run.factor ? `${run.at_least ? ">" : ""}${show(run.factor, "")}x` : "", "number factor"));
 	return tr;
 }
@@ -152,14 +153,16 @@ let asked = 0;
 /** Draws the chosen runs on one time axis. */
 async function beside() {
 	const section = find("beside", HTMLElement);
-	section.hidden = chosen.length < 2;
+	section.hidden = jump.hidden = chosen.length < 2;
+	jump.textContent = `Show ${chosen.length} runs side by side`;
 	const mine = ++asked;
 	const names = chosen.map((id, i) => {
 		const run = runs.find((run) => run.run === id);
 		const li = element("li", "");
 		const colour = document.createElement("i");
 		colour.style.background = lineColour(i);
-		li.append(colour, element("b", `${String.fromCharCode(65 + i)} `), [run?.scenario || id, run?.started, run?.headline].filter(Boolean).join(" · "));
+		const facts = [id, run?.scenario, run?.settings?.join(", "), run?.headline, ...(run?.notes ?? [])];
+		li.append(colour, element("b", `${String.fromCharCode(65 + i)} `), facts.filter(Boolean).join(" · "));
 		return li;
 	});
 	find("chosen", HTMLElement).replaceChildren(...names);
@@ -200,6 +203,19 @@ async function ask(path) {
 	return text;
 }
 
+/** Takes the runs that have left the directory out of the comparison, with a note. */
+function dropMissing() {
+	const missing = chosen.filter((id) => !runs.some((run) => run.run === id));
+	if (missing.length === 0) return;
+
+	const note = find("missing", HTMLElement);
+	note.hidden = false;
+	note.textContent = `No longer in this directory, and left out of the charts: ${missing.join(", ")}.`;
+	chosen = chosen.filter((id) => !missing.includes(id));
+	remember();
+	beside();
+}
+
 let before = "";
 
 /** Looks for new runs. */
@@ -211,6 +227,7 @@ async function look() {
 		runs = all;
 		find("folder", HTMLElement).textContent = `in ${folder}`;
 		offer();
+		dropMissing();
 		update();
 		list();
 	}
@@ -233,6 +250,7 @@ form.addEventListener("click", (e) => {
 	list();
 	remember();
 });
+jump.addEventListener("click", () => find("beside", HTMLElement).scrollIntoView());
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", beside);
 
 const wanted = new Map(new URLSearchParams(location.hash.slice(1)));

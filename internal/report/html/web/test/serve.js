@@ -2,8 +2,9 @@
 //
 //	node serve.js CHROMIUM ADDRESS FOLDER [PICTURES]
 //
-// It adds a run to the folder while the list is open. PICTURES is a folder for screenshots.
-import { cpSync } from "node:fs";
+// It adds a run to the folder and deletes it while the list is open.
+// PICTURES is a folder for screenshots.
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { blank, fits, listen } from "./checks.js";
@@ -48,7 +49,10 @@ for (const [width, height, colorScheme] of /** @type {[number, number, "light" |
 	const sorted = await factors();
 	if (sorted.some((v, i) => i > 0 && v > sorted[i - 1])) say(`not sorted by factor: ${sorted}`);
 
+	const listTop = () => page.evaluate(() => document.getElementById("runs")?.offsetTop);
+	const top = await listTop();
 	for (const name of ["run-pass", "run-fail", "run-torn"]) await page.locator(`input[value="${name}"]`).check();
+	if ((await listTop()) !== top) say("the list moves when runs are ticked");
 	await page.waitForSelector("#beside:not([aria-busy]) #beside-throughput canvas");
 	for (const id of await blank(page)) say(`nothing is drawn in ${id}`);
 	await page.locator("#beside-p99").focus();
@@ -60,6 +64,12 @@ for (const [width, height, colorScheme] of /** @type {[number, number, "light" |
 
 	cpSync(join(folder, "run-pass"), join(folder, `run-new-${width}`), { recursive: true, verbatimSymlinks: true });
 	await page.locator(`input[value="run-new-${width}"]`).waitFor({ timeout: 15_000 });
+	await page.locator(`input[value="run-new-${width}"]`).check();
+	await page.waitForSelector("#beside:not([aria-busy]) #beside-throughput canvas");
+	rmSync(join(folder, `run-new-${width}`), { recursive: true });
+	await page.reload();
+	await page.waitForSelector("#beside:not([aria-busy]) #beside-throughput canvas");
+	if (!(await page.locator("#missing").textContent())?.includes("run-new")) say("no note names the deleted run");
 
 	await page.locator("#runs tbody tr", { has: page.locator('input[value="run-fail"]') }).locator("a").click();
 	await page.waitForSelector("html[data-ready]", { state: "attached" });
