@@ -167,6 +167,7 @@ func (f *Finding) describe(label, unit string, reproduction []summary.Row) descr
 	}
 	d.section.Rows = append(rows, nextSteps(f.File, f.Run, f.Story)...)
 	d.section.Story = f.Story
+	d.section.Report = filepath.Join(f.Run, htmlpage.FileName)
 	d.section.Timeline = f.Timeline.ForPage(d.kind)
 	if len(f.PrefixFailureRates) > 1 {
 		chart := newFailureRateChart(f)
@@ -223,6 +224,7 @@ func (r FailedRecovery) describe() describedFailure {
 			Rows:     append(rows, nextSteps(r.File, r.Run, r.Story)...),
 			Timeline: r.Timeline.ForPage(noRecovery),
 			Story:    r.Story,
+			Report:   filepath.Join(r.Run, htmlpage.FileName),
 		},
 	}
 }

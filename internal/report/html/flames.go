@@ -84,6 +84,7 @@ type flameGraphs struct {
 	// Missing describes the stacks or function names that could not be read, each with what would provide them.
 	Missing []string
 	graphs  []FlameGraph
+	periods []flamePeriod
 }
 
 // A flamePeriod is a titled set of time spans whose stack samples are summed into one flame graph.
@@ -257,7 +258,7 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 	if len(set.drawableNodes()) == 0 && len(set.periods) > 1 {
 		set, readErr = readProfiles(fsys, wholeRunPeriod(end))
 	}
-	out := &flameGraphs{Nodes: set.drawableNodes(), Missing: set.missing}
+	out := &flameGraphs{Nodes: set.drawableNodes(), Missing: set.missing, periods: set.periods}
 	if len(out.Nodes) == 0 {
 		return nil, readErr
 	}

@@ -31,7 +31,11 @@ func (s Summary) WritePage(path string) error {
 		"layout":      layOutTimeline,
 		"base":        filepath.Base,
 		"svg":         func(c *plot.Chart) template.HTML { return template.HTML(c.SVG()) },
-		"story":       text.NewStoryPage,
+		"story": func(s Section) *text.StoryPage {
+			story := text.NewStoryPage(s.Story)
+			story.ReportURL = relativeURL(filepath.Dir(path), s.Report)
+			return story
+		},
 	}).Parse(pageSource + text.StoryTemplate)
 	if err != nil {
 		return err

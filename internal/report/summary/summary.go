@@ -38,6 +38,7 @@ type Section struct {
 	Timeline *Timeline // optional; the page shows it above the rows
 	// Story is optional, and replaces Timeline. The screen ends with the first story, and --details shows all.
 	Story   *run.Story
+	Report  string // the path of the report to whose logs Story links, like [Row.Link]; optional
 	Untried *Table // optional; the page folds it away at its end
 	// IsFootnote moves the section behind the others on the page.
 	IsFootnote bool

@@ -142,6 +142,10 @@ var diagramTemplate = template.Must(theme.NewTemplate("").Parse(DiagramTemplates
 
 // renderPage renders the diagram as a standalone HTML page. If runID is not empty, the page links to that run's report.
 func (d Diagram) renderPage(runID string) ([]byte, error) {
+	if d.Story != nil && runID != "" {
+		d.Story.ReportURL = "../report.html"
+	}
+
 	var b strings.Builder
 	header := theme.Header{Command: "check", Name: cmp.Or(runID, "history"), Verdict: run.Violation, Headline: d.Heading}
 	err := diagramTemplate.ExecuteTemplate(&b, "violation", struct {

@@ -3,6 +3,7 @@ package text
 import (
 	"fmt"
 	"math"
+	"net/url"
 	"slices"
 	"unicode/utf8"
 
@@ -21,6 +22,8 @@ type StoryPage struct {
 	Notes  []string
 
 	OpensLogs bool // the page has the list "log-lines", to which the rows and the bars lead
+	// ReportURL, on a page without that list, is the address of the run's report. The rows then lead to its logs.
+	ReportURL string
 }
 
 type storyLane struct {
@@ -87,6 +90,22 @@ func NewStoryPage(s *run.Story) *StoryPage {
 	}
 	page.Height += axisHeight
 	return page
+}
+
+// LogURL returns the address of a row's moment in the logs of the run's report, or "" if the page has no such link.
+func (p *StoryPage) LogURL(row StoryRow) string {
+	switch {
+	case p.OpensLogs:
+		return "#log-lines"
+	case p.ReportURL == "":
+		return ""
+	}
+
+	moment := url.Values{"at": {row.At}}
+	if row.IsLog {
+		moment.Set("line", row.Node+" "+row.Place)
+	}
+	return p.ReportURL + "#" + moment.Encode()
 }
 
 // withSharedLane adds a lane without a node, and moves to it the faults that slow down all nodes alike.

@@ -118,5 +118,14 @@ export function startFlames(flames) {
 		}
 	};
 	node.onchange = period.onchange = drawSelected;
+	for (const link of document.querySelectorAll("a")) {
+		const { flameNode, flamePeriod } = link.dataset;
+		if (!flameNode || !flamePeriod) continue;
+		link.onclick = () => {
+			node.value = flameNode;
+			period.value = flamePeriod;
+			drawSelected();
+		};
+	}
 	drawSelected();
 }

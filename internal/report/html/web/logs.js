@@ -71,12 +71,19 @@ function filterLines(list) {
 }
 
 /**
- * Scrolls the log to a time, past what the nodes logged while they started.
+ * Opens the log at the moment in the page's address, as in "#at=3.2&line=n1+stderr.log:12". Without one, it scrolls the
+ * log to a time, past what the nodes logged while they started.
  * @param {number | undefined} t
  */
 export function showLogAt(t) {
 	const list = document.getElementById("log-lines");
-	if (list && t !== undefined) goTo(list, t);
+	if (!list) return;
+
+	const moment = new URLSearchParams(location.hash.slice(1));
+	if (moment.has("at")) {
+		goTo(list, Number(moment.get("at")), moment.get("line") ?? undefined);
+		list.scrollIntoView({ block: "center" });
+	} else if (t !== undefined) goTo(list, t);
 }
 
 export function startLists() {
