@@ -105,8 +105,11 @@ func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercen
 	out := MetricResult{MetricName: q.String(), Finding: Inconclusive, Risk: risk, Unit: unitOf(q.Query)}
 	out.HigherIsBetter = q.IsSeries() && q.Cmp == ">"
 	var as, bs []float64
+	var aIsBound, bIsBound bool
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
+			aIsBound = aIsBound || a[i].IsOnlyBound()
+			bIsBound = bIsBound || b[i].IsOnlyBound()
 			as = append(as, a[i].Value)
 			bs = append(bs, b[i].Value)
 		} else {
@@ -130,6 +133,7 @@ func estimateChange(q metric.Gate, a, b []metric.Measurement, risk, marginPercen
 	out.A, out.B = formatValue(q, stats.Median(as)), formatValue(q, stats.Median(bs))
 	out.SummaryA = out.metricFormat().summarize(as)
 	out.SummaryB = out.metricFormat().summarize(bs)
+	out.SummaryA.AtLeast, out.SummaryB.AtLeast = aIsBound, bIsBound
 	percent := func(v float64) *float64 {
 		v = scale.toPercent(v)
 		if math.IsInf(v, 0) {

@@ -165,7 +165,7 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 				value := "-"
 				if i < len(arm.Measurements) && arm.Measurements[i].Problem == "" {
 					value = a.Unit.format(arm.Measurements[i].Value)
-					if arm.Measurements[i].IsLowerBound {
+					if arm.Measurements[i].IsOnlyBound() {
 						value = ">" + value
 					}
 				}

@@ -57,15 +57,17 @@ func (f metricFormat) usesDifferences() bool { return f.absolute || f.Unit == Pe
 type Summary struct {
 	Mean float64 `json:"mean"`   // geometric mean; arithmetic mean for error rates
 	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in percentage points for error rates
+	// AtLeast is set if a run's value, and thus Mean, is only a lower bound.
+	AtLeast bool `json:"at_least,omitempty"`
 }
 
 func (f metricFormat) summarize(values []float64) *Summary {
 	if f.usesDifferences() {
 		m := stats.NewMean(values)
-		return &Summary{m.Mean, m.SD}
+		return &Summary{Mean: m.Mean, SD: m.SD}
 	}
 	g := stats.NewGeometricMean(values)
-	return &Summary{g.Mean, 100 * math.Expm1(g.SD)}
+	return &Summary{Mean: g.Mean, SD: 100 * math.Expm1(g.SD)}
 }
 
 // round returns a value as it is printed: four significant digits, or two decimals of an error rate.
@@ -149,6 +151,8 @@ func (f metricFormat) formatSummary(s *Summary, n int) string {
 	switch {
 	case s == nil:
 		return "-"
+	case s.AtLeast:
+		return ">" + f.format(s.Mean)
 	case n < 2:
 		return f.format(s.Mean)
 	case f.absolute:

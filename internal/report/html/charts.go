@@ -165,8 +165,8 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	}
 	drawn := map[string]int{}
 	for _, c := range curves {
-		line := Line{Text: c.String(), Colour: colours[c.kind], Dash: drawn[c.kind], Values: t.latencies(c)}
-		line.Bounds = t.lowerBounds(c)
+		line := t.latencyLine(c, c.String(), colours[c.kind])
+		line.Dash = drawn[c.kind]
 		response.Lines = append(response.Lines, line)
 		drawn[c.kind]++
 	}
@@ -209,8 +209,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		if !slices.Contains(t.background, kind) {
 			c := latencyCurve{"p50", string(kind)}
-			line := Line{Text: c.String(), Colour: colours[c.kind], Values: t.latencies(c), Bounds: t.lowerBounds(c)}
-			medians.Lines = append(medians.Lines, line)
+			medians.Lines = append(medians.Lines, t.latencyLine(c, c.String(), colours[c.kind]))
 		}
 	}
 	if len(medians.Lines) <= 2 { // The latency chart already has a line for reads and one for writes.
@@ -304,12 +303,24 @@ func (c *Chart) markLateDeadlines(end float64) {
 	}
 }
 
-// ratePerSecond returns, for each time slice, the value of count divided by the slice's width in seconds.
+// ratePerSecond returns, for each time slice, the value of count divided by the slice's width in seconds. A slice that
+// the load covers only in part has no rate, which would look like a drop.
 func (t *timeline) ratePerSecond(kind string, count func(*opCounts) int64) Numbers {
-	return t.mapSlices(kind, func(c *opCounts) float64 { return float64(count(c)) / t.sliceSeconds() })
+	rates := t.mapSlices(kind, func(c *opCounts) float64 { return float64(count(c)) / t.sliceSeconds() })
+	for i := range rates {
+		if start := int64(i) * t.width; t.load.End > 0 && (start < t.load.Start || start+t.width > t.load.End) {
+			rates[i] = math.NaN()
+		}
+	}
+	return rates
 }
 
 func (t *timeline) sliceSeconds() float64 { return float64(t.width) / 1e9 }
+
+// latencyLine returns the line of a latency curve, with its lower bounds.
+func (t *timeline) latencyLine(c latencyCurve, text string, colour int) Line {
+	return Line{Text: text, Colour: colour, Values: t.latencies(c), Bounds: t.lowerBounds(c)}
+}
 
 // latencies returns the value of a latency curve (a percentile, the maximum or the mean) in each time slice.
 func (t *timeline) latencies(c latencyCurve) Numbers {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 )
 
 // MaxOverlaidRuns is the maximum number of runs that [Overlay] can overlay in one chart.
@@ -42,10 +43,12 @@ func Overlay(runs []fs.FS) (Charts, []string, error) {
 	for i, a := range all {
 		a.timeline.width = width
 		shift := before - a.origin
+		a.timeline.load = run.Span{Start: shift, End: shift + a.end}
 		tasks[i] = &pageTask{missingOnError: "some or all operations", compute: func() error {
 			return a.forEachOp(func(op *history.Op) {
 				moved := *op
 				moved.Due += shift
+				moved.Call += shift
 				moved.Return += shift
 				// Skip operations that return after the last time slice, because they would make the timeline widen its
 				// slices.
@@ -127,9 +130,9 @@ type alignedRun struct {
 }
 
 func alignAtFirstFault(r *runData) *alignedRun {
-	a := &alignedRun{runData: r, timeline: newTimeline()}
+	a := &alignedRun{runData: r, timeline: r.emptyTimeline()}
+	a.end = a.timeline.load.End
 	for _, p := range r.result.Phases {
-		a.end = max(a.end, p.End)
 		a.ops += p.Ops["all"].Response.N
 		if p.Name == "baseline" { // A run without faults is aligned at the end of its baseline.
 			a.origin = p.End
@@ -168,20 +171,15 @@ func overlayCharts(all []*alignedRun, nsBeforeFault int64) []Chart {
 	for i, a := range all {
 		t := a.timeline
 		done := t.ratePerSecond("all", func(c *opCounts) int64 { return c.completed })
-		// Hide the slices that the run covers only in part, which would look like a drop in throughput.
-		for k := range done {
-			if at := int64(k)*t.width - nsBeforeFault + a.origin; at < 0 || at+t.width > a.end {
-				done[k] = math.NaN()
-			}
-		}
-		for k, values := range []Numbers{
-			t.latencies(latencyCurve{"p50", "all"}),
-			t.latencies(latencyCurve{"p99", "all"}), done,
+		for k, line := range []Line{
+			t.latencyLine(latencyCurve{"p50", "all"}, runLetter(i), i),
+			t.latencyLine(latencyCurve{"p99", "all"}, runLetter(i), i),
+			{Text: runLetter(i), Colour: i, Values: done},
 		} {
-			for len(values) < len(x) {
-				values = append(values, math.NaN())
+			for len(line.Values) < len(x) {
+				line.Values = append(line.Values, math.NaN())
 			}
-			charts[k].Lines = append(charts[k].Lines, Line{Text: runLetter(i), Colour: i, Values: values})
+			charts[k].Lines = append(charts[k].Lines, line)
 		}
 	}
 	return charts

@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -22,6 +23,7 @@ type runData struct {
 	// result is reconstructed from the other files if result.json is unreadable. Its Schema is "" in that case.
 	result   run.Result
 	manifest run.Manifest
+	load     plan.Load // zero if the plan is unreadable
 	events   []run.Event
 	gaps     missingContentList
 }
@@ -71,6 +73,9 @@ func readRun(fsys fs.FS) (*runData, error) {
 	if allMissing && errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("no run: %s, %s and %s are all missing",
 			run.ResultFile, run.ManifestFile, run.EventsFile)
+	}
+	if p := new(plan.Plan); run.ReadJSON(fsys, run.PlanFile, p) == nil {
+		r.load = p.Load
 	}
 	if r.result.Schema == "" {
 		r.result = r.reconstructResult()

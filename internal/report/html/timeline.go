@@ -50,6 +50,7 @@ type timeline struct {
 
 	background []history.Kind // the kinds of operation that the total excludes
 	timeout    int64          // operation timeout in ns; 0 if it is unknown
+	load       run.Span       // when the load ran; zero if that is unknown
 }
 
 // A timeSlice holds the operation counts of one interval of the run: the total at index 0, then one entry for each kind
@@ -69,6 +70,16 @@ type opCounts struct {
 }
 
 func newTimeline() *timeline { return &timeline{width: initialSliceWidth} }
+
+// emptyTimeline returns the timeline to which the run's operations are added.
+func (r *runData) emptyTimeline() *timeline {
+	t := newTimeline()
+	t.timeout = int64(r.load.Timeout)
+	for _, p := range r.result.Phases {
+		t.load.End = max(t.load.End, p.End)
+	}
+	return t
+}
 
 // sliceAt returns the slice that contains a time, and grows the timeline if necessary. Negative times map to the first
 // slice.

@@ -264,18 +264,11 @@ func (r *runData) buildView() (*pageView, Charts) {
 	v.CheckList = listChecks(res)
 	v.FaultTable = newFaultTableView(res)
 	v.Bottleneck = text.DistinctBottleneck(res.Diagnosis)
-	c := clientStats{timeline: newTimeline(), distribution: newPhaseLatencies(res.Phases)}
-	var p plan.Plan
-	if run.ReadJSON(r.fsys, run.PlanFile, &p) == nil {
-		c.timeline.timeout = int64(p.Load.Timeout)
-	}
-	c.availability = collectOutages(&p.Load, res.Phases, &v.Outages)
+	c := clientStats{timeline: r.emptyTimeline(), distribution: newPhaseLatencies(res.Phases)}
+	c.availability = collectOutages(&r.load, res.Phases, &v.Outages)
 	c.medians.histograms = map[periodKindKey]*opstats.Distribution{}
 	c.medians.periods, v.Omitted.Medians = periodsOf(res)
-	end := int64(0)
-	for _, p := range res.Phases {
-		end = max(end, p.End)
-	}
+	end := c.timeline.load.End
 	historyTask := &pageTask{
 		missingOnError: "some or all client operations",
 		compute:        func() error { return r.forEachOp(c.add) },
@@ -325,7 +318,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 		},
 	)
 	r.runTasks(&pageTask{missingOnError: "the latency of background operations", compute: func() error {
-		return c.addBackground(r.fsys, backgroundKinds(res, p.Load.Kind), end)
+		return c.addBackground(r.fsys, backgroundKinds(res, r.load.Kind), end)
 	}})
 	c.timeline.finish()
 	v.Charted = len(c.timeline.slices) > 0

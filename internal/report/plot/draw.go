@@ -224,6 +224,9 @@ func (r Reference) draw(surface canvas, left, right, y, low, high float64) {
 		surface.rect(left, high, right-left, low-high, stroke.colour, 0.13)
 	}
 	surface.line([][2]float64{{left, y}, {right, y}}, stroke)
+	if r.IsLowerBound {
+		r.drawUpArrow(surface, (left+right)/2, y)
+	}
 }
 
 // drawBar draws the threshold's interval, with the curve's mark at the estimate x or, if only the range is known, at

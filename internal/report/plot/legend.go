@@ -40,7 +40,8 @@ func (c Chart) legendEntries() (entries legend) {
 		add(r.Name, func(surface canvas, x, y float64) { r.draw(surface, x-half, x+half, y, y+4, y-4) })
 	}
 
-	if slices.ContainsFunc(points, func(p Point) bool { return p.IsLowerBound }) {
+	hasBoundReference := slices.ContainsFunc(c.References, func(r Reference) bool { return r.IsLowerBound })
+	if hasBoundReference || slices.ContainsFunc(points, func(p Point) bool { return p.IsLowerBound }) {
 		add("Lower bound", func(surface canvas, x, y float64) { Style{Colour: Grey}.drawUpArrow(surface, x, y+6) })
 	}
 	if slices.ContainsFunc(points, func(p Point) bool { return p.HasFailover }) {

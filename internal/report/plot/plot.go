@@ -114,7 +114,8 @@ type Reference struct {
 	Y, Low, High float64
 	Style
 	// IsOptional is set if the line may be left off the chart when it is far from all points. The legend then says so.
-	IsOptional bool
+	IsOptional   bool
+	IsLowerBound bool
 }
 
 // A Threshold is the value X at which a curve crosses the limit Y, with a confidence interval from Low to High. It is

@@ -41,6 +41,22 @@ func barChart(values []float64, rows int, level float64) []string {
 	return out
 }
 
+// markLowerBounds puts an arrow in the top line of a [barChart], in each column whose value is only a lower bound.
+func markLowerBounds(lines []string, isBound []bool) []string {
+	if len(lines) == 0 {
+		return lines
+	}
+
+	top := []rune(lines[0])
+	for i := range top {
+		if isBound[i] {
+			top[i] = '↑'
+		}
+	}
+	lines[0] = string(top)
+	return lines
+}
+
 // A scale maps a value to a height between 0 and 1.
 type scale func(v float64) float64
 

@@ -335,15 +335,17 @@ func (m *Model) loadMetrics() (p99, p99Ratio, perS, rateRatio string) {
 	}
 	latest := m.loadPoints[len(m.loadPoints)-1]
 	p99 = quantity.Time(int64(latest.p99))
-	if latest.atLeastFrom > 0 && latest.p99 >= float64(latest.atLeastFrom) {
-		p99 = ">" + p99
+	bound := ""
+	if latest.isLowerBound() {
+		bound = ">"
 	}
+	p99 = bound + p99
 	perS = fmt.Sprintf("%.0f op/s", latest.okPerS)
 	if latest.p99 == 0 && latest.okPerS > 0 { // Some load tools print only mean latencies, so there is no p99.
 		p99 = "-"
 	}
 	if m.baseline != nil {
-		p99Ratio = quantity.ThreeDigits(safeRatio(latest.p99, m.baseline.p99)) + "x"
+		p99Ratio = bound + quantity.ThreeDigits(safeRatio(latest.p99, m.baseline.p99)) + "x"
 		rateRatio = fmt.Sprintf("%.0f%%", 100*safeRatio(latest.okPerS, m.baseline.okPerS))
 	}
 	return p99, p99Ratio, perS, rateRatio
@@ -356,6 +358,7 @@ func (m *Model) drawCharts(s *canvas, lines int) {
 		p99[i] = noValue
 		rate[i] = noValue
 	}
+	isBound := make([]bool, len(p99))
 	minP99 := math.Inf(1)
 	maxP99 := 0.0
 	maxRate := 0.0
@@ -364,6 +367,7 @@ func (m *Model) drawCharts(s *canvas, lines int) {
 		to := m.columnAt(s, p.at)
 		for i := min(from, to); i <= to; i++ { // Keep the worst value in each column.
 			p99[i] = max(p.p99, zeroIfNaN(p99[i]))
+			isBound[i] = isBound[i] || p.isLowerBound()
 			rate[i] = min(p.okPerS, rate[i])
 			if math.IsNaN(rate[i]) {
 				rate[i] = p.okPerS
@@ -384,9 +388,12 @@ func (m *Model) drawCharts(s *canvas, lines int) {
 		baselineP99, baselineRate = p99Scale(m.baseline.p99), rateScale(m.baseline.okPerS)
 	}
 	p99Text, p99Ratio, perS, rateRatio := m.loadMetrics()
-	m.drawLabelledChart(s, barChart(applyScale(p99, p99Scale), lines, baselineP99), "p99", p99Text, p99Ratio)
+	p99Bars := barChart(applyScale(p99, p99Scale), lines, baselineP99)
+	m.drawLabelledChart(s, markLowerBounds(p99Bars, isBound), "p99", p99Text, p99Ratio)
 	m.drawLabelledChart(s, barChart(applyScale(rate, rateScale), lines, baselineRate), "rate", perS, rateRatio)
 }
+
+func (p loadPoint) isLowerBound() bool { return p.atLeastFrom > 0 && p.p99 >= float64(p.atLeastFrom) }
 
 func zeroIfNaN(v float64) float64 {
 	if math.IsNaN(v) {

@@ -223,7 +223,7 @@ export function draw(data, chart, at) {
 					const out = at.parentElement?.querySelector(".now");
 					if (!out || !chart.small) return;
 					const i = u.cursor.idx;
-					out.textContent = i === null || i === undefined ? "" : show(chart.lines[0].values[i], chart.unit);
+					out.textContent = i === null || i === undefined ? "" : valueAt(chart, chart.lines[0], i);
 				},
 			],
 		},
