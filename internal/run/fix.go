@@ -38,4 +38,6 @@ type Pace struct {
 	N          int64   `json:"n"`
 	// AtLeastFrom, if not 0, is the latency from which a percentile is only a lower bound.
 	AtLeastFrom int64 `json:"at_least_from_ns,omitempty"`
+	// IsTooShort is set if the period is too short for a rate. Throughput is then 0.
+	IsTooShort bool `json:"too_short,omitempty"`
 }

@@ -60,6 +60,7 @@ const (
 	NothingObserved        Reason = "nothing_observed"
 	TooLittleData          Reason = "too_little_observed" // too little data for an expectation
 	NoFailover             Reason = "no_failover"         // the timeline needs a failover, and none took place
+	TimeoutUnrequested     Reason = "timeout_unrequested" // a downtime depends on a timeout that brownout shortened
 	NoCluster              Reason = "no_cluster"          // the replicas formed no cluster, before any fault
 	NoProgress             Reason = "no_progress"         // a fault met a store that had stopped for good
 	RequestsUnanswered     Reason = "requests_unanswered" // only a lower bound of a latency is known
@@ -90,6 +91,6 @@ func Reasons() []Reason {
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy, DelayExceeded, FsyncInterrupted, LoadUnmeasured,
-		RequestFailing, FunctionTooHot, DataRace, NoFailover, NoCluster, NoProgress,
+		RequestFailing, FunctionTooHot, DataRace, NoFailover, NoCluster, NoProgress, TimeoutUnrequested,
 	}
 }

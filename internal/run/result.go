@@ -258,24 +258,23 @@ type Ops struct {
 	// NotMeasured is set if no summary of the load tool lies wholly in the interval, or if the clients' link did not show
 	// the tool's requests. The counts, the rate and the mean are then unknown.
 	NotMeasured bool `json:"not_measured,omitempty"`
-	// IsTooShort is set if the interval is so short that a few replies to earlier requests decide its rate.
+	// IsTooShort is set if the interval is too short for a rate; see [RatePeriod.IsTooShort].
 	IsTooShort bool `json:"too_short,omitempty"`
 
 	// AdjustedRate is Rate without the chance of an open loop's arrivals. It is set only for all kinds together.
 	AdjustedRate float64 `json:"adjusted_rate_per_s,omitempty"`
 }
 
-// MarkIfTooShort sets IsTooShort for an interval of the given length.
-func (o *Ops) MarkIfTooShort(length int64) {
-	const minLength = 100e6
-	o.IsTooShort = o.IsTooShort || (0 < length && length < minLength)
-}
-
 // HasRate reports whether the rate is worth showing.
 func (o Ops) HasRate() bool { return !o.NotMeasured && !o.IsTooShort }
 
-// Throughput returns the rate by which to compare periods.
-func (o Ops) Throughput() float64 { return cmp.Or(o.AdjustedRate, o.Rate) }
+// Throughput returns the rate by which to compare periods, or 0 if the interval has none.
+func (o Ops) Throughput() float64 {
+	if !o.HasRate() {
+		return 0
+	}
+	return cmp.Or(o.AdjustedRate, o.Rate)
+}
 
 // All returns the number of operations.
 func (o Ops) All() int64 { return o.OK + o.Aborts + o.Fail + o.Unknown }

@@ -1,6 +1,13 @@
 package run
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/quantity"
+)
 
 // StoreSettings holds what a reader needs to relate a store's results to the store as it is shipped.
 type StoreSettings struct {
@@ -16,7 +23,8 @@ type StoreSettings struct {
 
 // A FailureDetector describes how long a store waits for a silent leader before it starts a failover.
 type FailureDetector struct {
-	Setting string        `json:"setting,omitempty"` // the setting that determines Timeout; "" if it is fixed
+	// Setting names the setting that determines Timeout, or a product such as "a × b". It is "" if Timeout is fixed.
+	Setting string        `json:"setting,omitempty"`
 	Timeout time.Duration `json:"timeout_ns"`
 	// MaxTimeout exceeds Timeout if the store randomizes its timeout.
 	MaxTimeout time.Duration `json:"max_timeout_ns"`
@@ -29,4 +37,37 @@ type ChangedSetting struct {
 	Value      string `json:"value"`
 	Default    string `json:"default,omitempty"`     // the store's own default; "" if it has none
 	ByScenario bool   `json:"by_scenario,omitempty"` // false if brownout chose the value
+}
+
+// ChangedTimeouts names the failure detectors' timeouts that are not the stores' own, as in "down_after=1s (default
+// 30s)", or returns "". Every view of a downtime prints this.
+func ChangedTimeouts(stores []StoreSettings) string {
+	var all []string
+	for _, store := range stores {
+		d := store.Detector
+		text := fmt.Sprintf("%s=%s (default %s)", d.Setting, quantity.Duration(d.Timeout), quantity.Duration(d.Default))
+		if d.Timeout != d.Default && !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// WithTimeouts appends a result of [ChangedTimeouts] to the description of a downtime.
+func WithTimeouts(downtime, timeouts string) string {
+	if timeouts == "" {
+		return downtime
+	}
+	return downtime + ", with " + timeouts
+}
+
+// UnrequestedTimeout returns the setting by which brownout, and not the scenario, changed the failure detector.
+func (s StoreSettings) UnrequestedTimeout() (ChangedSetting, bool) {
+	factors := strings.Split(s.Detector.Setting, " × ")
+	for _, c := range s.Changed {
+		if !c.ByScenario && slices.Contains(factors, c.Name) && s.Detector.Timeout != s.Detector.Default {
+			return c, true
+		}
+	}
+	return ChangedSetting{}, false
 }

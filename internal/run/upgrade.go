@@ -124,7 +124,7 @@ func (r *Result) Upgrade() {
 	}
 	for _, p := range r.Phases {
 		for kind, ops := range p.Ops {
-			ops.MarkIfTooShort(p.End - p.Start)
+			ops.IsTooShort = ops.IsTooShort || RatePeriod{Length: p.End - p.Start}.IsTooShort()
 			p.Ops[kind] = ops
 		}
 	}

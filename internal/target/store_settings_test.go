@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 func TestStoreSettingsAreComparedWithTheStoresOwnDefaults(t *testing.T) {
@@ -18,6 +19,7 @@ func TestStoreSettingsAreComparedWithTheStoresOwnDefaults(t *testing.T) {
 		want          string // the value, the default, and whether the scenario set it; "" if it is not listed
 	}{
 		{"redis", "", nil, time.Second, "down_after", "1s 30s false"},
+		{"redis", "", config{"down_after": "1s"}, time.Second, "down_after", "1s 30s true"},
 		{"redis", "", config{"down_after": "30s"}, 30 * time.Second, "down_after", ""},
 		{"redis", "", config{"failover_timeout": "180s"}, time.Second, "failover_timeout", ""},
 		{"valkey", "", config{"down_after": "2s", "shards": "3"}, 2 * time.Second, "down_after", "2s 15s true"},
@@ -56,5 +58,38 @@ func TestStoreSettingsNameTheGroupsOnlyIfTheyDiffer(t *testing.T) {
 	spec.Groups[0].Kind = "etcd"
 	if got := StoreSettings(spec, ""); len(got) != 2 || got[0].Group != "app" || !got[1].BuiltIn {
 		t.Errorf("a program in front of etcd: %+v", got)
+	}
+}
+
+func TestEveryStoreNamesItsChangedTimeout(t *testing.T) {
+	type config = map[string]string
+	for _, tt := range []struct {
+		kind               string
+		config             config
+		named, unrequested string
+	}{
+		{"redis", nil, "down_after=1s (default 30s)", "down_after"},
+		{"redis", config{"down_after": "1s"}, "down_after=1s (default 30s)", ""},
+		{"redis", config{"down_after": "30s"}, "", ""},
+		{
+			"redis",
+			config{"shards": "3", "conf": "cluster-node-timeout 7000"},
+			"cluster-node-timeout=7s (default 15s)", "",
+		},
+		{"valkey", config{"shards": "3"}, "down_after=1s (default 15s)", "down_after"},
+		{"zookeeper", nil, "tick_time × sync_limit=1s (default 10s)", "tick_time"},
+		{"zookeeper", config{"sync_limit": "50"}, "", ""},
+		{"zookeeper", config{"tick_time": "200ms"}, "tick_time × sync_limit=1s (default 10s)", ""},
+		{"etcd", nil, "", ""},
+		{"etcd", config{"election": "500ms"}, "election=500ms (default 1s)", ""},
+		{"nats", nil, "", ""},
+		{"kvserver", nil, "", ""},
+		{"exec", nil, "", ""},
+	} {
+		stores := StoreSettings(plan.Target{Kind: tt.kind, Nodes: 3, Config: tt.config}, "")
+		setting, _ := stores[0].UnrequestedTimeout()
+		if named := run.ChangedTimeouts(stores); named != tt.named || setting.Name != tt.unrequested {
+			t.Errorf("%s with %v names %q, and %q is unrequested", tt.kind, tt.config, named, setting.Name)
+		}
 	}
 }

@@ -115,6 +115,6 @@ func performanceIn(rec *record.Record, start, end int64) *run.Pace {
 	}
 	return &run.Pace{
 		P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Throughput(), N: o.Response.N + o.Response.Refused,
-		AtLeastFrom: o.Response.AtLeastFrom,
+		AtLeastFrom: o.Response.AtLeastFrom, IsTooShort: o.IsTooShort,
 	}
 }

@@ -18,8 +18,9 @@ import (
 // An excuse returns a finding if something other than the store may have given an expectation the verdict v.
 type excuse func(j *judgement, p record.Expectation, v run.Verdict) findings.Finding
 
-// excuses is in the order of precedence. Interference comes first, because it also keeps the clients busy.
+// excuses is in the order of precedence. Interference precedes the clients, because it also keeps them busy.
 var excuses = []excuse{
+	(*judgement).findUnrequestedTimeout,
 	(*judgement).findInterference,
 	(*judgement).findTooFewClients,
 	(*judgement).findUnsentOps,

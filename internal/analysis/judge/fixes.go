@@ -120,6 +120,7 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 		return "p50", fraction(float64(before.P50), float64(slow.P50), float64(fixed.P50))
 	case minOps >= minOpsForP99 && float64(slow.P99) >= degradedP99Factor*float64(before.P99):
 		return "p99", fraction(float64(before.P99), float64(slow.P99), float64(fixed.P99))
+	case before.IsTooShort, slow.IsTooShort, fixed.IsTooShort:
 	case slow.Throughput <= degradedThroughputFactor*before.Throughput:
 		return "throughput", fraction(before.Throughput, slow.Throughput, fixed.Throughput)
 	}

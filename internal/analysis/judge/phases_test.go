@@ -442,10 +442,10 @@ func TestRecoveryThatIsTheOnlyPhaseBeginsWithTheLateHeal(t *testing.T) {
 	judgetest.AssertEqual(t, "lost time", timeLostToLateHeals(rec, recovery), 50*ms)
 }
 
-func TestPhaseOfAFewMillisecondsHasNoRate(t *testing.T) {
+func TestShortPhaseWithFewRequestsHasNoRate(t *testing.T) {
 	rec := judgetest.RecordEndingAt(2*s, history.Op{Kind: history.Get, Return: s + ms, Outcome: history.OK})
 
-	for length, want := range map[int64]bool{13 * ms: false, 100 * ms: true} {
+	for length, want := range map[int64]bool{13 * ms: false, 500 * ms: false, s: true} {
 		ops := loadmetrics.WithMetrics(rec, run.Phase{Start: s, End: s + length}).Ops[loadmetrics.AllKinds]
 		if ops.HasRate() != want {
 			t.Errorf("a phase of %d ns has the rate %g: %v", length, ops.Rate, !want)

@@ -44,6 +44,7 @@ func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...m
 		Fsys: fsys, MeasuredOps: &history.Table{}, BackgroundOps: &history.Table{},
 		Dropped: &history.Table{}, ForCampaign: true,
 	}
+	rec.Manifest.Target.Stores = res.Target.Stores // Most queries need nothing else of the manifest.
 	r := &Recording{rec: rec}
 	if err := readForQueries(ctx, rec, queries); err != nil {
 		return nil, errors.Join(record.ExplainMissingFile(err), r.Close())

@@ -60,7 +60,7 @@ func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string)
 		}
 	}
 
-	out := Measurement{N: src.Count(m.Ops(), spans).All()}
+	out := Measurement{N: src.Count(m.Ops(), spans).All(), ChangedTimeouts: src.ChangedTimeouts}
 	var worstClass string
 	src.Outages(m.Ops(), func(class string, o opstats.Outage) {
 		if float64(o.Length()) <= out.Value && !o.IsOpenEnded() {
@@ -85,6 +85,7 @@ func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string)
 	}
 	out.Text = fmt.Sprintf("%s %s (%s, from %s)", out.formatTime(), periodText, worstClass,
 		quantity.TimeOffset(out.Outage.Start))
+	out.Text = run.WithTimeouts(out.Text, out.ChangedTimeouts)
 	return out
 }
 

@@ -60,6 +60,9 @@ type Measurement struct {
 	Interference      float64 `json:"interference,omitempty"`
 	InterferenceLevel float64 `json:"interference_level_ns,omitempty"`
 
+	// ChangedTimeouts is set for a downtime; see [run.ChangedTimeouts].
+	ChangedTimeouts string `json:"changed_timeouts,omitempty"`
+
 	Outage run.Span   `json:"-"` // the time that a downtime measures
 	Reason run.Reason `json:"-"` // the reason code for Problem
 	Text   string     `json:"-"` // the formatted value with its period and sample size
@@ -192,6 +195,11 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.S
 			return newMeasurementWithoutValue(run.TooLittleData, "only %s due %s", m.FormatOpCount(due), periodText)
 		}
 	}
+	if length < run.MinLengthForAnyLoad && src.isTooShortForRate(length, spans) {
+		return newMeasurementWithoutValue(run.TooLittleData, "%s %s is too short for a rate", quantity.Time(length),
+			periodText)
+	}
+
 	n := src.Completed(m.Ops(), spans)
 	rate := opstats.PerSecond(n, length)
 	out := Measurement{Value: rate, N: n}
@@ -204,6 +212,16 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.S
 		out.Text = fmt.Sprintf("%s/s %s (n=%d, adjusted for random arrivals)", adjusted, periodText, n)
 	}
 	return out
+}
+
+func (src Source) isTooShortForRate(length int64, spans []run.Span) bool {
+	all := Ops{Kind: AllOps}
+	return run.RatePeriod{
+		Length:     length,
+		IsOpenLoop: src.Load.Scheduled,
+		Due:        src.Count(all, spans).All(),
+		Completed:  src.Completed(all, spans),
+	}.IsTooShort()
 }
 
 // AtPlannedLoad removes the chance of the arrivals from a throughput. It leaves any other measurement as it is.

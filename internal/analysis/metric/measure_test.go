@@ -159,6 +159,10 @@ func TestThroughputIsSuccessesPerSecond(t *testing.T) {
 			want: Measurement{Value: 170, N: 85, Text: "170/s during faults (n=85)"},
 		},
 		{
+			name: "too short for a rate", query: "throughput", change: length(5e7),
+			want: missingDataMeasurement("50ms during faults is too short for a rate"),
+		},
+		{
 			name: "no time counts", query: "throughput", change: length(0),
 			want: missingDataMeasurement("no measurable time during faults"),
 		},

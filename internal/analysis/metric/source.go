@@ -40,6 +40,8 @@ type Source struct {
 	// Outages passes each outage of the run to found, with a name for the requests that had it, such as "writes". It is
 	// nil if the run has only a load tool's summaries.
 	Outages func(ops Ops, found func(class string, o opstats.Outage))
+	// ChangedTimeouts is the result of [run.ChangedTimeouts].
+	ChangedTimeouts string
 
 	// MeasurableTime returns the time within spans that counts toward a rate. If the function is nil, all of the time
 	// counts.

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/quantity"
 	"brownout/internal/report/plot"
+	"brownout/internal/report/text"
 )
 
 // Points holds all points of a sweep or a profile.
@@ -84,6 +86,7 @@ func (c *Chart) addCurve(style plot.Style, points Points) {
 	}
 	if p := line.Points[0]; p.X == 0 {
 		flat := plot.Reference{Name: line.Name, Y: p.Y, Low: p.Low, High: p.High, Style: style}
+		flat.IsLowerBound = p.IsLowerBound
 		c.References = append(c.References, flat)
 	} else {
 		c.Lines = append(c.Lines, line)
@@ -109,7 +112,7 @@ func (c *Chart) newPoint(p sweep.PlacedPoint) plot.Point {
 	return point
 }
 
-// describeTrials states on how many trials the points rest.
+// describeTrials states on how many trials the points rest, and with which timeouts their downtimes were measured.
 func (all Points) describeTrials() string {
 	counts := distinct(all, func(p sweep.PlacedPoint) int { return p.N })
 	if len(counts) == 0 {
@@ -120,7 +123,14 @@ func (all Points) describeTrials() string {
 	if len(counts) > 1 {
 		n = fmt.Sprintf("%d to %s", slices.Min(counts), n)
 	}
-	return "n = " + n + " per point"
+	note := "n = " + n + " per point"
+
+	changed := all.Where(func(p sweep.PlacedPoint) bool { return p.ChangedTimeouts != "" })
+	timeouts := distinct(changed, func(p sweep.PlacedPoint) string { return p.ChangedTimeouts })
+	if timeouts != nil {
+		note += "; " + text.TimeoutsNote(strings.Join(timeouts, " or "))
+	}
+	return note
 }
 
 // StyleOf returns the style that a curve has in every chart.

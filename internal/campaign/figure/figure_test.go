@@ -75,3 +75,15 @@ func TestFigureStatesItsTrialsAndDrawsOnlyOutages(t *testing.T) {
 		}
 	}
 }
+
+func TestDowntimeOfAControlKeepsItsBoundAndItsTimeout(t *testing.T) {
+	const timeout = "down_after=1s (default 30s)"
+	downtime := metric.Measurement{Value: 2e9, IsLowerBound: true, ChangedTimeouts: timeout}
+	trials := []sweep.Trial{{Values: map[string]metric.Measurement{sweep.Downtime.String(): downtime}}}
+	points := Points(sweep.Place{}.PointsOf(sweep.Setting{}, []sweep.Metric{sweep.Downtime}, trials))
+
+	chart, _ := points.Chart(sweep.Downtime, sweep.Axis{}, nil)
+	if !chart.References[0].IsLowerBound || !strings.Contains(chart.Note, timeout) {
+		t.Errorf("the control is %+v, and the note %q", chart.References[0], chart.Note)
+	}
+}

@@ -41,6 +41,8 @@ type FailoverCoverage struct {
 	Completed int `json:"completed"`
 	// Times has the election times of the latest outages. One without a failover counts with twice its length.
 	Times []time.Duration `json:"times_ns"`
+	// ChangedTimeouts is the result of [run.ChangedTimeouts] for these runs.
+	ChangedTimeouts string `json:"changed_timeouts,omitempty"`
 }
 
 func (c *FailoverCoverage) numRuns() int {
@@ -60,6 +62,8 @@ func (c *FailoverCoverage) plus(other *FailoverCoverage) *FailoverCoverage {
 		Outages:   c.Outages + other.Outages,
 		Completed: c.Completed + other.Completed,
 		Times:     slices.Concat(c.Times, other.Times),
+
+		ChangedTimeouts: cmp.Or(c.ChangedTimeouts, other.ChangedTimeouts),
 	}
 }
 
@@ -134,6 +138,7 @@ func (f *failoverSearch) next(running int) *search.Job {
 	return f.newSessionJob(s, func(r search.Round, o search.RunResult) (bool, error) {
 		if o.Failovers != nil {
 			f.Report.Failovers.add(o.Failovers.List, length*9/10)
+			f.Report.Failovers.ChangedTimeouts = run.ChangedTimeouts(o.Stores)
 		}
 		return o.HasVerdict() || o.Excused, f.recordRun(s.withStartedPlans(o.Events), r, o)
 	})

@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
+	"brownout/internal/run"
 )
 
 // describe says how many outages of the leader ended in a failover.
@@ -23,7 +24,7 @@ func (c *FailoverCoverage) describe() string {
 	if mostWereMeasured := 2*c.Completed > c.Outages; mostWereMeasured {
 		text += "; an election takes " + quantity.Time(int64(c.medianTime()))
 	}
-	return text
+	return run.WithTimeouts(text, c.ChangedTimeouts)
 }
 
 // lacksFailover reports whether the hunt took the leader down, but never saw it replaced. c may be nil.

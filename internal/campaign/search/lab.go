@@ -143,6 +143,7 @@ type RunResult struct {
 	Requests, Writes int
 
 	Failovers    *run.Failovers
+	Stores       []run.StoreSettings
 	Partitions   []run.Partition
 	MayHideStorm bool // see [run.Expectation.MayHideStorm]
 }
@@ -178,6 +179,7 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 		MayHideStorm: slices.ContainsFunc(res.Expectations, func(e run.Expectation) bool { return e.MayHideStorm }),
 	}
 	out.Failovers = res.Failovers
+	out.Stores = res.Target.Stores
 	for _, phase := range res.Phases {
 		out.Requests += int(phase.Ops["all"].OK)
 	}

@@ -22,6 +22,8 @@ type Point struct {
 	// These count the trials that had a new leader, stayed below the fault's limit, or that a busy host may have moved.
 	Failovers, Unreached, Disturbed int
 
+	ChangedTimeouts string // see [run.ChangedTimeouts]; set only for a downtime
+
 	Values    []float64 // the metric's value in each valid trial
 	logStdDev float64   // standard deviation of the logarithms of values
 }
@@ -57,6 +59,7 @@ func NewPoint(f Metric, s Setting, trials []Trial) Point {
 		}
 		if value, ok := f.ValueIn(trials[i]); ok {
 			p.Values = append(p.Values, value)
+			p.ChangedTimeouts = f.changedTimeoutsIn(trials[i])
 			count(&p.Bounds, f.isLowerBoundIn(trials[i]))
 			count(&p.Failovers, trials[i].LeaderChanges > 0)
 			count(&p.Unreached, trials[i].LimitUnreached)

@@ -70,7 +70,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 		out[i].Duration = int64(took) / int64(len(out))
 		out[i].ForeignCPU = v.maxForeignCPU(others)
 		out[i].LimitUnreached = slices.ContainsFunc(j.faultsOf(i, res), run.Fault.IsUnreachedLimit)
-		if p, ok := Goodput.phase(v); ok && p.End > p.Start {
+		if p, ok := Goodput.phase(v); ok && p.End > p.Start && !p.Ops[metric.AllOps].IsTooShort {
 			v.Values[Goodput.String()] = metric.Measurement{Value: finished.Goodput(v.Span(p.Name))}
 		}
 	}

@@ -90,6 +90,8 @@ func (f Metric) ValueIn(v Trial) (float64, bool) {
 // isLowerBoundIn reports whether the metric's value in a trial is only a lower bound.
 func (f Metric) isLowerBoundIn(v Trial) bool { return v.Values[f.Query.String()].IsOnlyBound() }
 
+func (f Metric) changedTimeoutsIn(v Trial) string { return v.Values[f.Query.String()].ChangedTimeouts }
+
 // FormatIn formats the metric's value in a trial, or returns "" if the trial has none.
 func (f Metric) FormatIn(v Trial) string {
 	value, ok := f.ValueIn(v)

@@ -44,7 +44,7 @@ func (f Metric) valueFromPhase(v Trial, p run.Phase) (float64, bool) {
 	case "max":
 		return float64(q.Max), timed
 	case "throughput":
-		return o.Rate, ok
+		return o.Rate, ok && o.HasRate()
 	case "unknown":
 		return float64(o.Unknown), ok
 	case "fails":

@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -125,6 +126,11 @@ func (d *Design) incompleteValueNotes(trials []Trial) (notes []string) {
 		add(f.String(), f.whyLowerBound)
 		add(f.String(), f.whyDistorted)
 		add(f.String(), f.whyTooFewClients)
+		for _, v := range trials { // The timeout may differ between settings.
+			if note := text.TimeoutsNote(f.changedTimeoutsIn(v)); note != "" && !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+		}
 	}
 	add("the verdict", whyInconclusive)
 	for _, l := range d.Limits {

@@ -43,6 +43,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.Undecided:              "a check lacked time, memory or final reads",
 	run.NothingObserved:        "a check had no evidence",
 	run.TooLittleData:          "too few operations, or recovery was still under way",
+	run.TimeoutUnrequested:     "a limit on downtime depends on a timeout that brownout shortened",
 	run.NoFailover:             "no outage of the leader ended in a failover",
 	run.NoCluster:              "the replicas formed no cluster before any fault",
 	run.NoProgress:             "the writes had stopped for good before a fault began",

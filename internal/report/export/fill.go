@@ -41,11 +41,13 @@ func phaseRows(res *run.Result) (rows []runRow, err error) {
 			Target:  res.Target.Kind, Version: res.Target.Version, Nodes: int64(res.Target.Nodes), Config: config,
 			Host:  res.Host.Noise,
 			Phase: p.Name, Start: p.Start, End: p.End, OK: all.OK, Failed: all.Fail, Unknown: all.Unknown,
-			Rate:        all.Rate,
 			Aborted:     all.Aborts,
 			Late:        all.Late,
 			NotMeasured: all.NotMeasured,
 			Refused:     all.Response.Refused,
+		}
+		if !all.IsTooShort {
+			row.Rate = &all.Rate
 		}
 		if res.Load.PerRequest() {
 			row.setLatencies(all.Response, get, put)

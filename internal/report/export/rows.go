@@ -5,32 +5,32 @@ package export
 
 // A runRow has the metrics of one phase of a run.
 type runRow struct {
-	Run         string  `parquet:"run" doc:"id of the run, in every table"`
-	Scenario    string  `parquet:"scenario" doc:"name of the scenario"`
-	Seed        int64   `parquet:"seed" doc:"seed of the plan"`
-	Verdict     string  `parquet:"verdict" doc:"pass, fail, violation or inconclusive"`
-	Why         string  `parquet:"why" doc:"reason for the verdict"`
-	Culprit     string  `parquet:"culprit" doc:"main cause of slowness and node role, as in disk@leader, or empty"`
-	Target      string  `parquet:"target" doc:"kind of target"`
-	Version     string  `parquet:"target_version" doc:"version of a built-in store other than kvserver, or empty"`
-	Nodes       int64   `parquet:"nodes" doc:"number of nodes"`
-	Config      string  `parquet:"target_config" doc:"target settings, as a JSON object"`
-	Host        string  `parquet:"host" doc:"host noise from other processes: quiet, noisy or unknown"`
-	Phase       string  `parquet:"phase" doc:"warmup, baseline, fault, fixed or recovery"`
-	Start       int64   `parquet:"start_ns" doc:"start of the phase"`
-	End         int64   `parquet:"end_ns" doc:"end of the phase"`
-	OK          int64   `parquet:"ok_ops" doc:"successful operations that were scheduled in the phase"`
-	Failed      int64   `parquet:"failed_ops" doc:"failed operations, which had no effect, without aborts"`
-	Unknown     int64   `parquet:"unknown_ops" doc:"operations with an unknown outcome"`
-	Rate        float64 `parquet:"rate_per_s" doc:"throughput: successful operations per second"`
-	ResponseP50 *int64  `parquet:"response_p50_ns" doc:"p50 latency of all operations"`
-	ResponseP90 *int64  `parquet:"response_p90_ns" doc:"p90 latency of all operations"`
-	ResponseP99 *int64  `parquet:"response_p99_ns" doc:"p99 latency of all operations"`
-	ResponseMax *int64  `parquet:"response_max_ns" doc:"maximum latency of all operations"`
-	GetP50      *int64  `parquet:"get_p50_ns" doc:"p50 latency of get"`
-	GetP99      *int64  `parquet:"get_p99_ns" doc:"p99 latency of get"`
-	PutP50      *int64  `parquet:"put_p50_ns" doc:"p50 latency of put"`
-	PutP99      *int64  `parquet:"put_p99_ns" doc:"p99 latency of put"`
+	Run         string   `parquet:"run" doc:"id of the run, in every table"`
+	Scenario    string   `parquet:"scenario" doc:"name of the scenario"`
+	Seed        int64    `parquet:"seed" doc:"seed of the plan"`
+	Verdict     string   `parquet:"verdict" doc:"pass, fail, violation or inconclusive"`
+	Why         string   `parquet:"why" doc:"reason for the verdict"`
+	Culprit     string   `parquet:"culprit" doc:"main cause of slowness and node role, as in disk@leader, or empty"`
+	Target      string   `parquet:"target" doc:"kind of target"`
+	Version     string   `parquet:"target_version" doc:"version of a built-in store other than kvserver, or empty"`
+	Nodes       int64    `parquet:"nodes" doc:"number of nodes"`
+	Config      string   `parquet:"target_config" doc:"target settings, as a JSON object"`
+	Host        string   `parquet:"host" doc:"host noise from other processes: quiet, noisy or unknown"`
+	Phase       string   `parquet:"phase" doc:"warmup, baseline, fault, fixed or recovery"`
+	Start       int64    `parquet:"start_ns" doc:"start of the phase"`
+	End         int64    `parquet:"end_ns" doc:"end of the phase"`
+	OK          int64    `parquet:"ok_ops" doc:"successful operations that were scheduled in the phase"`
+	Failed      int64    `parquet:"failed_ops" doc:"failed operations, which had no effect, without aborts"`
+	Unknown     int64    `parquet:"unknown_ops" doc:"operations with an unknown outcome"`
+	Rate        *float64 `parquet:"rate_per_s" doc:"successful operations per second; null in too short a phase"`
+	ResponseP50 *int64   `parquet:"response_p50_ns" doc:"p50 latency of all operations"`
+	ResponseP90 *int64   `parquet:"response_p90_ns" doc:"p90 latency of all operations"`
+	ResponseP99 *int64   `parquet:"response_p99_ns" doc:"p99 latency of all operations"`
+	ResponseMax *int64   `parquet:"response_max_ns" doc:"maximum latency of all operations"`
+	GetP50      *int64   `parquet:"get_p50_ns" doc:"p50 latency of get"`
+	GetP99      *int64   `parquet:"get_p99_ns" doc:"p99 latency of get"`
+	PutP50      *int64   `parquet:"put_p50_ns" doc:"p50 latency of put"`
+	PutP99      *int64   `parquet:"put_p99_ns" doc:"p99 latency of put"`
 
 	Recovery      string   `parquet:"recovery" doc:"recovered, draining, metastable, unavailable, stuck, overloaded or unknown; empty if not classified"`
 	RecoveryTime  *int64   `parquet:"recovery_time_ns" doc:"time to recover if recovered, an estimate if draining, else null"`

@@ -63,6 +63,7 @@ var reasonTexts = map[run.Reason]string{
 	run.BaselineUnstable:       "the baseline was not stable",
 	run.Undecided:              "the checker did not finish",
 	run.NothingObserved:        "no read or no write succeeded",
+	run.TimeoutUnrequested:     "a limit on downtime depends on a timeout that brownout shortened",
 	run.NoFailover:             "no outage of the leader ended in a failover",
 	run.NoCluster:              "the replicas formed no cluster",
 	run.NoProgress:             "the store had stopped before a fault",

@@ -23,13 +23,17 @@ func clientMetrics(res run.Result) [][]string {
 		if n := all.Errors(); n > 0 {
 			errorRate = fmt.Sprintf("%.2g %%", 100*float64(n)/float64(all.OK+all.Fail+all.Unknown))
 		}
+		rate := "–"
+		if all.HasRate() {
+			rate = fmt.Sprintf("%.0f/s", all.Throughput())
+		}
 		put, get := ops["put"].Response, ops["get"].Response
 		rows = append(rows, []string{
 			phase,
 			text.FormatBounded(put.P50, put.AtLeastFrom),
 			text.FormatBounded(get.P50, get.AtLeastFrom),
 			text.FormatBounded(all.Response.P99, all.Response.AtLeastFrom),
-			fmt.Sprintf("%.0f/s", all.Throughput()),
+			rate,
 			errorRate,
 		})
 	}

@@ -48,10 +48,11 @@ var adviceByReason = map[run.Reason]string{
 	run.NothingObserved:  "use a mix with reads and writes, and a longer run",
 	run.NoFailover: "read the followers' logs. If the store only elects slowly, shorten its election timeout to half " +
 		"of an outage, or use --set timeline=raft-slow-elections; timeline.needs_failover: false accepts a fixed leader",
-	run.NoCluster:     traffic.Remedy,
-	run.NoProgress:    "lower workload.load.rate, or lengthen timeline.recovery to see whether the store recovers",
-	run.TooLittleData: "lengthen the phase or the fault, or increase the load",
-	run.LoginRefused:  "make target.auth and target.tls match the nodes' configuration",
+	run.TimeoutUnrequested: "set the timeout that the verdict names to the value that you use in production",
+	run.NoCluster:          traffic.Remedy,
+	run.NoProgress:         "lower workload.load.rate, or lengthen timeline.recovery to see whether the store recovers",
+	run.TooLittleData:      "lengthen the phase or the fault, or increase the load",
+	run.LoginRefused:       "make target.auth and target.tls match the nodes' configuration",
 	run.SetupFailed: "correct the step; if it ran before the server was ready, set target.ready. " +
 		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +

@@ -175,6 +175,9 @@ func scopeNotes(r run.Result) []string {
 	if g := r.Guarantee; g != nil {
 		notes[0] = g.Text // The text itself says that it is about a guarantee.
 	}
+	if r.LongestDowntime().Max > 0 {
+		notes = append(notes, TimeoutsNote(run.ChangedTimeouts(r.Target.Stores)))
+	}
 	return slices.DeleteFunc(notes, func(note string) bool { return note == "" })
 }
 

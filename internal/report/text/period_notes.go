@@ -16,7 +16,7 @@ func LatencyTableNotes(r run.Result) (notes []string) {
 	}
 	notes = append(notes, downtimeNotes(r)...)
 	if hasOutageOfItsOwn(r) {
-		notes = append(notes, "longest downtime: "+DescribeOutage(*r.LongestOutage))
+		notes = append(notes, withTimeouts(r, "longest downtime: "+DescribeOutage(*r.LongestOutage)))
 	}
 	if r.Failovers != nil {
 		notes = append(notes, r.Failovers.String())
@@ -113,10 +113,17 @@ func downtimeNotes(r run.Result) (notes []string) {
 		if len(sharing) > 1 {
 			name = abbreviateIDs(sharing, ", ") + " together"
 		}
-		notes = append(notes, fmt.Sprintf("downtime of %s: %s", name, DescribeDowntime(p.Downtime)))
+		notes = append(notes, withTimeouts(r, "downtime of "+name+": "+DescribeDowntime(p.Downtime)))
 	}
 	return notes
 }
+
+func withTimeouts(r run.Result, downtime string) string {
+	return run.WithTimeouts(downtime, run.ChangedTimeouts(r.Target.Stores))
+}
+
+// TimeoutsNote qualifies the downtimes of a whole view with a result of [run.ChangedTimeouts], or returns "".
+func TimeoutsNote(timeouts string) string { return withLabel("downtime was measured with ", timeouts) }
 
 // hasOutageOfItsOwn reports whether the longest outage is longer than those of the timeline's entries.
 func hasOutageOfItsOwn(r run.Result) bool {

@@ -165,7 +165,7 @@ func (s *shortReport) printAvailability() {
 		s.printClippedField("Failovers", r.Failovers.String(), unlimitedRows)
 	}
 	if r.LongestOutage != nil {
-		s.printClippedField("Downtime", "longest: "+DescribeOutage(*r.LongestOutage), unlimitedRows)
+		s.printClippedField("Downtime", withTimeouts(r, "longest: "+DescribeOutage(*r.LongestOutage)), unlimitedRows)
 	}
 	if text, count := mostFrequentError(r); count > 0 && r.Verdict != run.Pass {
 		s.printClippedField("Errors", fmt.Sprintf("most frequent (%d×): %s", count, text), 2)

@@ -20,11 +20,11 @@ func (k Kind) ChangedSettings(config map[string]string, nodes int) (changed []ru
 
 	defaults := k.WithDefaults(nil)
 	for _, s := range k.Settings {
-		if s.Name == "version" || effective[s.Name] == defaults[s.Name] {
+		if i := slices.IndexFunc(changed, func(c run.ChangedSetting) bool { return c.Name == s.Name }); i >= 0 {
+			changed[i].ByScenario = config[s.Name] != ""
 			continue
 		}
-		if i := slices.IndexFunc(changed, func(c run.ChangedSetting) bool { return c.Name == s.Name }); i >= 0 {
-			changed[i].ByScenario = true
+		if s.Name == "version" || effective[s.Name] == defaults[s.Name] {
 			continue
 		}
 		changed = append(changed, run.ChangedSetting{

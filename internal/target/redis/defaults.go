@@ -29,7 +29,7 @@ func detector(config map[string]string) run.FailureDetector {
 	if isClustered(config) {
 		d.Default = 15 * time.Second
 		if timeout := nodeTimeoutIn(config[settingConf]); timeout > 0 {
-			d.Setting = settingConf
+			d.Setting = "cluster-node-timeout"
 			d.Timeout = timeout
 		}
 	}

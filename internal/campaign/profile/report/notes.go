@@ -20,6 +20,9 @@ func Notes(r profile.Results) []string {
 	if r.Shard.Count > 1 {
 		notes = append(notes, "This is shard "+r.Shard.String()+"; brownout merge joins it with the others.")
 	}
+	if timeouts := run.ChangedTimeouts(r.Stores); timeouts != "" {
+		notes = append(notes, "Failovers and downtime were measured with "+timeouts+".")
+	}
 	return slices.Concat(notes, unmeasuredNotes(r), findingNotes(r), leftBehindNotes(r), failoverNotes(r))
 }
 

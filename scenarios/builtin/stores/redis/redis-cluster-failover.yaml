@@ -9,7 +9,7 @@ name: redis-cluster-failover
 target:
   kind: redis
   nodes: 6
-  config: {shards: 3, wait: 1, wait_timeout: 100ms, conf: cluster-require-full-coverage no}
+  config: {shards: 3, down_after: 1s, wait: 1, wait_timeout: 100ms, conf: cluster-require-full-coverage no}
 workload:
   keys: {count: 100}
   mix: {get: 50%, put: 50%}

@@ -7,7 +7,10 @@
 # run ends with that violation.
 version: 1
 name: redis-failover-wait
-target: {kind: redis, nodes: 3, config: {wait: 1, min_replicas_to_write: 1, min_replicas_max_lag: 1s}}
+target:
+  kind: redis
+  nodes: 3
+  config: {down_after: 1s, wait: 1, min_replicas_to_write: 1, min_replicas_max_lag: 1s}
 workload:
   keys: {count: 100}
   value: 256B

@@ -31,7 +31,8 @@ func NewSource(rec *record.Record) metric.Source {
 		ArrivalFactor: func(ops metric.Ops, period []run.Span) float64 {
 			return arrivalFactor(rec, ops, measuredSpans(rec, period), count(rec, ops, period))
 		},
-		Tool: rec.Testbed.Tool,
+		Tool:            rec.Testbed.Tool,
+		ChangedTimeouts: run.ChangedTimeouts(rec.Manifest.Target.Stores),
 	}
 	if hasOutages(rec) {
 		source.Outages = func(ops metric.Ops, found func(string, opstats.Outage)) { findOutages(rec, ops, found) }

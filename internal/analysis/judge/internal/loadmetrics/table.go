@@ -102,10 +102,16 @@ func Tabulate(rec *record.Record, period []run.Span) run.Phase {
 	rule.FailuresTimeOut = false // a campaign's phases read like those of a run
 	table := newPeriodTable(&rec.Plan.Target, rule)
 	length := MeasurableTime(rec, load.Measure(period, table.groupsOf))
+	isTooShort := run.RatePeriod{
+		Length:     length,
+		IsOpenLoop: rec.Plan.Load.Source().Scheduled,
+		Due:        table.all.Counts.All(),
+		Completed:  table.all.Completed,
+	}.IsTooShort()
 	metricsOf := func(row *tableRow) run.Ops {
 		ops := row.Counts
 		ops.Rate = opstats.PerSecond(row.Completed, length)
-		ops.MarkIfTooShort(length)
+		ops.IsTooShort = isTooShort
 		if hasLatency && (load.Summaries == nil || load.RoundTrips != nil) { // the means of summaries have no percentiles
 			ops.Response = row.response.Quantiles()
 			ops.Service = row.service.Quantiles()
