@@ -54,7 +54,7 @@ func recordedRun(t *testing.T) Run {
 		Run: "r1", Scenario: "s", Seed: 3, Verdict: run.Pass, Why: "all well",
 		Target: run.Target{Kind: "kvserver", Nodes: 1, Config: map[string]string{"log": "wal"}},
 		Phases: []run.Phase{
-			{Name: "baseline", End: 1e6, Ops: map[string]run.Ops{"all": {OK: 1, Rate: new(1000.0), Response: run.Quantiles{P50: 1e6, N: 1}}, "put": {OK: 1, Response: run.Quantiles{P50: 1e6, P99: 1e6, N: 1}}}},
+			{Name: "baseline", End: 1e6, Ops: map[string]run.Ops{"all": {OK: 1, Rate: 1000, Response: run.Quantiles{P50: 1e6, N: 1}}, "put": {OK: 1, Response: run.Quantiles{P50: 1e6, P99: 1e6, N: 1}}}},
 			{Name: "fault", Start: 1e6, End: 3e6, Ops: map[string]run.Ops{"all": {OK: 1}}},
 		},
 		Faults:    []run.Fault{{ID: "f1", Kind: "disk.delay", Nodes: []string{"n1"}, Provider: "fuse", Start: 1.5e6, End: 3e6, Bit: run.EffectVerified, Healed: run.HealedYes, Recovery: -1, Requested: map[string]any{"add_ns": 20}}},
@@ -109,7 +109,7 @@ func TestParquetTablesMatchRecordedRun(t *testing.T) {
 	if d := cmp.Diff(runRow{
 		Run: "r1", Scenario: "s", Seed: 3, Verdict: "pass", Why: "all well", Culprit: "disk@leader", Target: "kvserver",
 		Nodes: 1, Config: `{"log":"wal"}`,
-		Phase: "baseline", End: ms, OK: 1, Rate: 1000, ResponseP50: &ms, PutP50: &ms, PutP99: &ms,
+		Phase: "baseline", End: ms, OK: 1, Rate: new(1000.0), ResponseP50: &ms, PutP50: &ms, PutP99: &ms,
 		ResponseP90: new(int64), ResponseP99: new(int64), ResponseMax: new(int64),
 	}, runs[0]); d != "" || len(runs) != 4 {
 		t.Errorf("%d phases, -want +got:\n%s", len(runs), d)
