@@ -6,7 +6,14 @@ import (
 	"strings"
 )
 
-var goals = slices.Concat(networkGoals(), diskGoals(), requestGoals(), checkerGoals(), overheadGoals, sideBySideGoals)
+var goals = slices.Concat(networkGoals(), diskGoals(), requestGoals(), checkerGoals(), overheadGoals, sideBySideGoals,
+	commandGoals)
+
+// commandGoals limit how the cost of a command grows with its input.
+var commandGoals = []goal{
+	{"check of a register, ten times the operations", "Commands/register/check_history.edn", "ratio", atMost, 15, ""},
+	{"dry run of 1000 faults with the same mistake", "Commands/typo/run_-n_s.yaml", "large-cpu-s", atMost, 1, ""},
+}
 
 // sideBySideGoals compare this build with the earlier build that package sidebyside uses as its baseline. A
 // limit of 1 on a ratio guards against a regression.
