@@ -42,7 +42,7 @@ func (v *hintVerifier) search(group Errors) (closest *repair, ok bool) {
 				return r, true
 			}
 
-			isCloser := r.isWorthNaming() && (closest == nil || errorScore(r.pending) < errorScore(closest.pending))
+			isCloser := r.isWorthNaming() && (closest == nil || len(r.pending) < len(closest.pending))
 			if isCloser || (from == closest && r.respellsName()) {
 				closest = r
 			}
@@ -156,18 +156,6 @@ func (r *repair) name() string {
 		return r.steps[0].Name
 	}
 	return strings.Replace(r.steps[0].Name, r.steps[1].err.suggestion.wrongText+"}", r.steps[1].Name+"}", 1)
-}
-
-// errorScore rates the errors that a correction causes; lower is better. An unknown field counts twice, because it
-// indicates that the user meant something else.
-func errorScore(errs Errors) int {
-	n := len(errs)
-	for _, e := range errs {
-		if e.Code == UnknownField {
-			n++
-		}
-	}
-	return n
 }
 
 // distinctMistakes returns the errors of group that deserve a message of their own: the one that the repair began
