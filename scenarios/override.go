@@ -117,6 +117,10 @@ func (doc *document) isOverridden(path string) bool {
 
 // parsePath splits the path of an override into steps. An error for an unknown field suggests other paths.
 func (doc *document) parsePath(path string) ([]spec.PathStep, error) {
+	if steps := doc.factorSteps[path]; steps != nil {
+		return steps, nil
+	}
+
 	root := scenarioSpec(new(Scenario))
 	if doc.root.Entry("vary") != nil && isSweepPath(path) {
 		root = sweepSpec(new(Sweep))

@@ -167,6 +167,9 @@ type document struct {
 	parents []parentFile
 	// extendsLine is the line of the file's extends field, or 0 if it has none.
 	extendsLine int
+	// factorSteps holds the parsed path of each field that a sweep varies. Parsing a path builds the whole schema,
+	// which is too slow to repeat for each setting.
+	factorSteps map[string][]spec.PathStep
 	// sweepSecrets holds the secrets of the sweep file from which this document was generated. It is nil for an
 	// ordinary scenario.
 	sweepSecrets *secret.Set

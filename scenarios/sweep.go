@@ -473,6 +473,7 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	}
 
 	errs = s.base.applyOverrides(set)
+	s.base.factorSteps = map[string][]spec.PathStep{}
 	for i, f := range s.Factors {
 		s.Factors[i].Path, _ = s.base.indexedPath(f.Path) // An override may have added the name.
 		if err := s.checkFactorPath(f.Path); err != nil {
@@ -499,6 +500,7 @@ func (s *Sweep) checkFactorPath(path string) error {
 	if err != nil {
 		return err
 	}
+	s.base.factorSteps[path] = steps
 	return setInTree(s.base.root.Clone(), steps, spec.ScalarNode(""))
 }
 
