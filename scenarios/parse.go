@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/escape/textfile"
 	"brownout/internal/plan"
-	"brownout/internal/textfile"
 	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/escape/textfile"
 	"brownout/internal/quantity"
-	"brownout/internal/textfile"
 )
 
 const (

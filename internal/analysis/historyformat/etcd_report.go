@@ -14,8 +14,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"brownout/internal/escape/textfile"
 	"brownout/internal/history"
-	"brownout/internal/textfile"
 )
 
 // etcd's robustness tests write each client's requests and responses as a sequence of JSON objects. The types below

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io"
 
+	"brownout/internal/escape/textfile"
 	"brownout/internal/history"
-	"brownout/internal/textfile"
 )
 
 // unsupportedCompression maps magic numbers to the names of compression formats that cannot be read.

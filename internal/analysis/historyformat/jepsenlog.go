@@ -12,8 +12,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"brownout/internal/escape/textfile"
 	"brownout/internal/history"
-	"brownout/internal/textfile"
 )
 
 // A Jepsen log mixes operations with other lines. An operation has a process, a type, a function, a value and

@@ -12,8 +12,8 @@ import (
 	"regexp"
 	"strings"
 
+	"brownout/internal/escape/textfile"
 	"brownout/internal/run"
-	"brownout/internal/textfile"
 	"brownout/scenarios"
 )
 

@@ -167,7 +167,7 @@ var dependencyOwners = []struct {
 	{"github.com/aclements/go-moremath", splitPaths("internal/stats"), "distributions are in internal/stats"},
 	{"codeberg.org/go-pdf/fpdf", splitPaths("internal/report/plot"), "charts are drawn in one place"},
 	{"github.com/prometheus", splitPaths("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
-	{"golang.org/x/text/encoding", splitPaths("internal/textfile"), "bytes become text in one place"},
+	{"golang.org/x/text/encoding", splitPaths("internal/escape/textfile"), "bytes become text in one place"},
 	{"github.com/itlightning/dateparse", splitPaths("internal/plan/delaytrace"), "only recordings have free-form dates"},
 	{"golang.org/x/net", splitPaths("internal/sys/httpproxy"), "the frames of HTTP/2"},
 	{"golang.org/x/tools", splitPaths("internal/dev/typecheck"), "for the linter only"},

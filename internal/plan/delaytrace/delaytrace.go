@@ -13,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"brownout/internal/textfile"
+	"brownout/internal/escape/textfile"
 )
 
 // Options resolve ambiguities in a file. The fields are named like the fault's parameters. An empty field is detected
@@ -53,6 +53,14 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Msg) }
 
+// joinHints returns both hints, either of which may be empty.
+func joinHints(first, second string) string {
+	if first == "" || second == "" {
+		return first + second
+	}
+	return first + "; " + second
+}
+
 // A line is a line of input that is neither empty nor a comment, with its line number.
 type line struct {
 	number int
@@ -74,7 +82,7 @@ func Read(name string, data []byte, q *Quantity, o Options) (Recording, error) {
 	err.File = name
 	if failed := strings.Split(text, "\n")[err.Line-1]; !utf8.ValidString(failed) || strings.Contains(failed, "\x00") {
 		err.Msg = strings.ToValidUTF8(err.Msg, "?") + "; the line is not UTF-8"
-		err.Hint = strings.TrimSuffix(textfile.Remedy+", or "+strings.ToValidUTF8(err.Hint, "?"), ", or ")
+		err.Hint = joinHints(textfile.Remedy, strings.ToValidUTF8(err.Hint, "?"))
 	}
 	return Recording{}, err
 }

@@ -82,7 +82,7 @@ func readPing(lines []line, interval time.Duration) (Recording, *Error) {
 			r.interval, err = clock.interval(log.reportedIntervals)
 		}
 		if err != nil {
-			err.Hint = strings.TrimPrefix(err.Hint+"; "+intervalHint, "; ")
+			err.Hint = joinHints(err.Hint, intervalHint)
 			return r, err
 		}
 		if r.interval == 0 {

@@ -64,7 +64,8 @@ func newPingClock(replies []pingReply) (c pingClock, _ *Error) {
 	if err != nil {
 		return c, err
 	}
-	if c.increment = findIncrement(cells[0], stamps); c.increment > 0 {
+	c.increment = findIncrement(cells[0], stamps)
+	if c.increment > 0 {
 		return c, nil
 	}
 

@@ -95,7 +95,7 @@ func (t table) readColumns(q *Quantity, o Options) (r Recording, _ *Error) {
 
 	err = t.addTimes(&r, timeColumn, valueColumn, o)
 	if err != nil && q == Delay {
-		err.Hint += "; " + intervalHint
+		err.Hint = joinHints(err.Hint, intervalHint)
 	}
 	return r, err
 }

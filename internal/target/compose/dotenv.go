@@ -14,7 +14,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
-	"brownout/internal/textfile"
+	"brownout/internal/escape/textfile"
 )
 
 const notUTF8 = "the text is not UTF-8"

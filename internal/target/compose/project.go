@@ -19,8 +19,8 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v4"
 
+	"brownout/internal/escape/textfile"
 	"brownout/internal/plan"
-	"brownout/internal/textfile"
 )
 
 // maxFileBytes is the size limit of a compose file and of the files that it refers to.

@@ -19,8 +19,8 @@ import (
 	"github.com/goccy/go-yaml/parser"
 	"github.com/goccy/go-yaml/token"
 
+	"brownout/internal/escape/textfile"
 	"brownout/internal/nearest"
-	"brownout/internal/textfile"
 )
 
 // Limits of a scenario file. The number of tokens is limited because the YAML library's run time is quadratic in it.
