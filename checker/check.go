@@ -284,7 +284,7 @@ type fastValidator struct {
 	pageNumber    int64                                 // the page number of currentPage
 	currentPage   *[bitmapWordsPerPage]uint64           // the page of the previous ID, which usually holds the next ID too
 	lastOps       []clientLastOp                        // each client's previous operation, indexed by client number
-	sparseLastOps map[int]clientLastOp                  // like lastOps, for negative numbers and those from minSparseClient on
+	sparseLastOps map[int]clientLastOp                  // like lastOps, for negative or large numbers
 	opCount       int                                   // a lower bound on the number of operations in the history
 
 	// backToBack holds the clients that called an operation at the instant at which their previous operation returned.

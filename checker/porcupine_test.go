@@ -359,7 +359,7 @@ func TestCheckFallsBackToPorcupineSearch(t *testing.T) {
 		budget := newHourBudget(t.Context())
 		got, searched := decideSegment(segment{ops: tt.hist.unscaledKey().ops}, budget, budget.deadline)
 		if got.verdict != tt.want || got.why != "" || !searched {
-			t.Errorf("%s: %s %q, searched = %t, want %s from the search", tt.name, got.verdict, got.why, searched, tt.want)
+			t.Errorf("%s: %+v, searched = %t, want %s from the search", tt.name, got, searched, tt.want)
 		}
 	}
 }

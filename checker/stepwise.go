@@ -22,11 +22,10 @@ import (
 type stepSize struct {
 	ops       int // the number of operations that a step adds
 	lookahead int // the number of operations at the end of a step that are left for the next one
-	// unknownWrites is the number of writes with an unknown outcome that a step passes on if it did not need them.
-	unknownWrites int
+	spares    int // the maximum length of [checkpoint.spares]
 }
 
-var defaultStepSize = stepSize{ops: 256, lookahead: 64, unknownWrites: 8}
+var defaultStepSize = stepSize{ops: 256, lookahead: 64, spares: 32}
 
 // A decision is the result of a search for a linearization.
 type decision struct {
@@ -41,6 +40,23 @@ type checkpoint struct {
 	state   *string // the state after the committed operations
 	pending []op    // the operations of earlier steps that are not committed, in call order
 	next    int     // the index of the first operation that no earlier step had
+
+	// spares are some older writes with an unknown outcome that are not committed. A linearization can leave them out,
+	// and each one slows the search down, so only a step that has failed gets them.
+	spares []op
+}
+
+// offerSpares returns the spares for a step that follows the given number of undone ones, and the other spares. A cas
+// comes last, because the search must also find its expected value.
+func (c checkpoint) offerSpares(undone int) (offered, withheld []op) {
+	for _, o := range c.spares {
+		if undone > 3 || (undone > 0 && o.Kind != history.CAS) {
+			offered = append(offered, o)
+		} else {
+			withheld = append(withheld, o)
+		}
+	}
+	return offered, withheld
 }
 
 // decide decides p by calling search on short parts of it.
@@ -53,7 +69,8 @@ func (size stepSize) decide(p segment, search func(segment) decision) decision {
 	undone := 0 // the number of steps that were undone since the last success
 	for {
 		from := checkpoints[len(checkpoints)-1]
-		step := segment{from.state, slices.Concat(from.pending, ops[from.next:end])}
+		offered, withheld := from.offerSpares(undone)
+		step := segment{from.state, slices.Concat(offered, from.pending, ops[from.next:end])}
 		horizon := int64(timeNever) // ops[:end] has every operation that was called by then
 		if end < len(ops) {
 			horizon = ops[end].Call - 1
@@ -67,13 +84,16 @@ func (size stepSize) decide(p segment, search func(segment) decision) decision {
 			end = min(2*end-from.next, len(ops))
 		case d.verdict == OK:
 			state, pending := commit(step, d.order, ops[end-size.lookahead].Call)
-			checkpoints = append(checkpoints, checkpoint{state, keepLastUnknownWrites(pending, size.unknownWrites), end})
+			next := checkpoint{state: state, next: end}
+			next.pending, next.spares = size.splitSpares(slices.Concat(withheld, pending), ops[from.next].Call)
+			checkpoints = append(checkpoints, next)
 			end = min(end+size.ops, len(ops))
 			undone = 0
 		case len(checkpoints) == 1:
 			return decision{verdict: Illegal, illegal: step.prefixAt(horizon)}
 		default:
-			if undone > 0 { // undoing a single step is cheaper, and usually enough
+			// A suffix has all earlier writes with an unknown outcome. If they are many, undoing steps is cheaper.
+			if undone > 0 && countUnknown(ops[:from.next]) <= undone*size.spares {
 				suffix := independentSuffix(ops[:end], from.next).prefixAt(horizon)
 				if len(suffix.ops) > 0 && search(suffix).verdict == Illegal {
 					return decision{verdict: Illegal, illegal: suffix}
@@ -130,19 +150,34 @@ func commit(p segment, order []int64, stop int64) (state *string, pending []op) 
 	return state, slices.DeleteFunc(slices.Clone(p.ops), func(o op) bool { return remaining[o.ID] == nil })
 }
 
-// keepLastUnknownWrites returns ops with only the last n of its writes with an unknown outcome. A linearization can
-// leave out the others, and each of them would slow down every later search.
-func keepLastUnknownWrites(ops []op, n int) (kept []op) {
+// splitSpares separates the writes with an unknown outcome that were called before t from the other operations. Of
+// those writes, it keeps the last ones that differ in their effect. It sorts ops.
+func (size stepSize) splitSpares(ops []op, t int64) (others, spares []op) {
+	sortOps(ops)
 	for _, o := range slices.Backward(ops) {
-		if !o.completed() {
-			n--
+		hasSameEffect := func(x op) bool {
+			return x.Kind == o.Kind && equalValues(x.Expect, o.Expect) && equalValues(x.Value, o.Value)
 		}
-		if o.completed() || n >= 0 {
-			kept = append(kept, o)
+		switch {
+		case o.completed() || o.Call >= t:
+			others = append(others, o)
+		case len(spares) < size.spares && !slices.ContainsFunc(spares, hasSameEffect):
+			spares = append(spares, o)
 		}
 	}
-	slices.Reverse(kept)
-	return kept
+
+	slices.Reverse(others)
+	slices.Reverse(spares)
+	return others, spares
+}
+
+func countUnknown(ops []op) (n int) {
+	for i := range ops {
+		if !ops[i].completed() {
+			n++
+		}
+	}
+	return n
 }
 
 // independentSuffix returns a subset of ops that is linearizable from any state if ops is linearizable. The subset

@@ -51,7 +51,7 @@ func randomHistoryForSteps(rng *rand.Rand) []history.Op {
 
 func randomStepSize(rng *rand.Rand) stepSize {
 	n := 1 + rng.IntN(8)
-	return stepSize{ops: n, lookahead: 1 + rng.IntN(n), unknownWrites: rng.IntN(3)}
+	return stepSize{ops: n, lookahead: 1 + rng.IntN(n), spares: rng.IntN(4)}
 }
 
 // The steps are so short that many commit to a wrong order, and have to be undone.
@@ -145,6 +145,28 @@ func TestSearchesStayShortInALongSegment(t *testing.T) {
 		if d.verdict != want || longest > 1000 {
 			t.Errorf("%s after a search of %d operations, want %s and at most 1000", d.verdict, longest, want)
 		}
+	}
+}
+
+func TestWriteWithUnknownOutcomeCanTakeEffectManyStepsLater(t *testing.T) {
+	h := newTestHistory().put("late", 0, 1).asUnknown()
+	for i := range int64(3000) {
+		h = h.put(fiveValues[i%5], 2*i+2, 2*i+3)
+		if i%100 == 0 {
+			h = h.asUnknown()
+		}
+	}
+	h = h.get("late", 7000, 7001)
+
+	longest := 0
+	d := defaultStepSize.decide(segment{ops: h.unscaledKey().ops}, func(p segment) decision {
+		longest = max(longest, len(p.ops))
+		matcher, _ := newReadWriteMatcher(p)
+		verdict, _ := matcher.decide(func() bool { return false })
+		return decision{verdict: verdict, order: matcher.order}
+	})
+	if d.verdict != OK || longest > 1000 {
+		t.Errorf("%s after a search of %d operations, want ok and at most 1000", d.verdict, longest)
 	}
 }
 
