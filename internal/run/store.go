@@ -75,9 +75,9 @@ func removeDanglingLinks(store string) {
 	}
 }
 
-// resolveRunDir returns the directory of the run with the given id: its directory in the store, or the target of its
+// ResolveDir returns the directory of the run with the given id: its directory in the store, or the target of its
 // link.
-func resolveRunDir(store, id string) string {
+func ResolveDir(store, id string) string {
 	path := filepath.Join(store, id)
 	to, err := os.Readlink(path)
 	switch {
@@ -96,7 +96,7 @@ func ResolveLatestLink(dir string) string {
 	if filepath.Base(dir) != latestLink {
 		return dir
 	}
-	return resolveRunDir(filepath.Dir(dir), latestLink)
+	return ResolveDir(filepath.Dir(dir), latestLink)
 }
 
 // NextSequenceNumber returns the sequence number for the run in dir. The number is one more than the highest number
@@ -168,7 +168,7 @@ func Find(store, ref string) (string, error) {
 	var matches []string
 	for _, id := range ids {
 		if id == ref {
-			return resolveRunDir(store, id), nil
+			return ResolveDir(store, id), nil
 		}
 		if strings.HasPrefix(id, ref) || strings.HasPrefix(id[strings.LastIndex(id, "_")+1:], ref) {
 			matches = append(matches, id)
@@ -179,7 +179,7 @@ func Find(store, ref string) (string, error) {
 	}
 	switch len(matches) {
 	case 1:
-		return resolveRunDir(store, matches[0]), nil
+		return ResolveDir(store, matches[0]), nil
 	case 0:
 		if dir, err := checkRunPath(ref); err == nil {
 			return dir, nil
@@ -203,7 +203,7 @@ func findNthLatestRun(store string, ids []string, ref string) (string, error) {
 	if back >= len(ids) {
 		return "", fmt.Errorf("run %q: %s holds %d runs", ref, store, len(ids))
 	}
-	return resolveRunDir(store, ids[len(ids)-1-back]), nil
+	return ResolveDir(store, ids[len(ids)-1-back]), nil
 }
 
 // checkRunPath returns path if it is a run directory or an existing file, and an error otherwise.

@@ -43,10 +43,7 @@ func listRuns(ctx context.Context, o *console.Output, _ []string) error {
 	}
 	rows := runningClusters(ctx)
 	for _, id := range ids {
-		row := runRow{Run: id, Verdict: "not judged"}
-		if row.Dir, err = run.Find(run.StoreDir, id); err != nil {
-			continue // the run was removed after it was listed
-		}
+		row := runRow{Run: id, Verdict: "not judged", Dir: run.ResolveDir(run.StoreDir, id)}
 		if res, err := run.ReadResult(run.FS(row.Dir)); err == nil {
 			row.Scenario = res.Scenario
 			row.Verdict = string(res.Verdict)
