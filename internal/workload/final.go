@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -134,8 +135,12 @@ func (p *pool) readKeys(
 	began := p.clock.Now()
 	maxWait := min(p.audit.maxWaitForLatestValue(), timeout/2)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
+		firstCall := p.clock.Now()
 		return retryUntilOK(ctx, func() bool {
 			read, isLast := p.tryFinalRead(ctx, c, keys[n], began, maxWait)
+			if p.isUnclaimedAnswerOfFollower(read, firstCall) {
+				read.Phase = history.Unchecked
+			}
 			if _, inDoubt := p.inDoubtKeys.Load(read.Key); inDoubt && read.Outcome == history.OK {
 				if before, _ := seen.Swap(read.Key, read.Data); before != read.Data {
 					differs.Store(true)
@@ -181,6 +186,15 @@ func (p *pool) tryFinalRead(
 
 	read.Phase = history.Background // It violates linearizability, even if the latest value turns up.
 	return read, false
+}
+
+// isUnclaimedAnswerOfFollower reports whether a final read got a suspect answer from a node that accepts no write, in a
+// scenario that claims nothing about followers. After one timeout, the client has had time to find the leader.
+func (p *pool) isUnclaimedAnswerOfFollower(read *history.Op, firstCall time.Duration) bool {
+	isSuspect := read.MayBeAbsent() || strings.HasPrefix(read.Error, history.ErrUnconfirmedValue.Error())
+	isSearching := time.Duration(read.Call)-firstCall < max(minFinalTimeout, p.spec.Load.Timeout)
+	isClaimed := p.spec.ReplicaReads != nil && p.claimsFollowerReads()
+	return isSuspect && isSearching && p.audit.Replicated && !isClaimed
 }
 
 // maxWaitForLatestValue returns how long the final reads reread a key that has an old value.

@@ -87,6 +87,8 @@ type Attempt struct {
 	Broken      bool // the node did not reply at all, so the next attempt should use another node
 	Unsent      bool // the operation never left the client, so Err is no reply to it
 	SawElection bool // the reply shows that a leader election has taken place
+	// IsEvidence is set for a reply that may be a wrong answer. The history must have it, so the Client sends no retry.
+	IsEvidence bool
 
 	timedOut bool // the client reached the node, and waited until the deadline
 }
@@ -295,7 +297,7 @@ func (c *Client) sendWithRetries(
 		last = a
 		answered := time.Now()
 		isOneTooMany := c.isExtra && errors.Is(a.Err, workload.ErrConnectionLimit)
-		if a.Result != NotApplied || isOneTooMany || !backOff(ctx, deadline, &pause) {
+		if a.Result != NotApplied || a.IsEvidence || isOneTooMany || !backOff(ctx, deadline, &pause) {
 			return c.replyToFailed(a)
 		}
 		if retryStats.Refusal == nil {

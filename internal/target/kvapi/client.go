@@ -119,7 +119,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		isUnconfirmed := errors.Is(a.Err, history.ErrUnconfirmedAbsence) ||
 			errors.Is(a.Err, history.ErrUnconfirmedValue)
 		if c.outsideLoad && !c.readsOneReplica && isUnconfirmed {
-			a.Result = client.NotApplied // Another node may accept writes.
+			a.Result = client.NotApplied // The next read goes to another node, which may accept writes.
+			a.IsEvidence = true
 		}
 		return a
 	case req.Kind == history.CAS:

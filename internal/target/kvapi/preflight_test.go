@@ -147,6 +147,7 @@ func TestOnlyAFamiliarReplyOfAServingNodeCounts(t *testing.T) {
 		{"cuts a value once, as a crash would", cutsOneValue, get, false, "fail may be corrupt"},
 		{"lost everything", func(s *fakeStore) { clear(s.objects) }, get, true, "ok"},
 		{"stale follower", lagsReadOnly, get, false, "ok"},
+		{"has just started, at the end", startsAfterOneReply, get, true, "fail may be absent"},
 		{"stale follower at the end", lagsReadOnly, get, true, "fail may be absent"},
 		{"corrupt value", stores(garbage), get, false, "ok " + garbage},
 		{"huge value", stores(huge), get, false, "ok " + huge[:256<<10+4*32]},
