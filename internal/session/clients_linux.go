@@ -151,6 +151,9 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, text := range first.StaleReads {
+		s.events.Emit(run.Event{Type: run.Note, Kind: run.StaleTestReadNote, Text: text})
+	}
 	if first.IgnoredCanary {
 		s.events.Emit(run.Event{Type: run.Note, Kind: run.IgnoredCanaryNote, Text: first.CanaryError})
 	} else if first.CanaryError != "" {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/history"
@@ -42,26 +41,27 @@ func canaryKind(load plan.Load) history.Kind {
 	return history.Put
 }
 
-// enableCanaries turns the canaries on if the store can take them safely. Otherwise it returns the reason.
-func (p *pool) enableCanaries(ctx context.Context) error {
+// enableCanaries turns the canaries on if the store can take them safely. Otherwise it returns the reason. For
+// staleReads, see [FirstWrite.StaleReads].
+func (p *pool) enableCanaries(ctx context.Context) (staleReads []string, _ error) {
 	load := p.spec.Load
 	kind := canaryKind(load)
 	if kind == "" {
-		return nil
+		return nil, nil
 	}
 
 	client := &untimedClient{dialer: p.dialer, to: p.canaryCluster(), timeout: max(load.Timeout, minFinalTimeout)}
 	canDelete, err := p.testCanaries(ctx, client, kind)
 	if err != nil {
 		client.close()
-		return err
+		return client.staleReads, err
 	}
 
 	p.freeHTTPWorker(client)
 	p.canaryWriter.kind = kind
 	p.canaryWriter.canDelete = canDelete
 	p.canaryWriter.client = client
-	return nil
+	return client.staleReads, nil
 }
 
 // canaryCluster returns where the canaries are written: to the leader, or else where the load goes.
@@ -141,28 +141,32 @@ func (c *untimedClient) writeAndReadBack(ctx context.Context, write history.Requ
 		return err
 	}
 
-	hasValue := func(r history.Reply) bool { return r.Found != nil && strings.HasSuffix(*r.Found, write.Value) }
+	hasValue := func(r history.Reply) bool { return showsWrite(r, write) }
 	_, err := c.repeatUntil(ctx, history.Request{Kind: history.Get, Key: write.Key}, hasValue)
 	return err
 }
 
 // repeatUntil sends a request until its reply is as expected, or ctx ends. If only the answers were not as expected,
-// the error is [errNotApplied].
+// the error is [errNotApplied]. Unexpected answers that precede the expected one are noted as stale.
 func (c *untimedClient) repeatUntil(
 	ctx context.Context, req history.Request, isExpected func(history.Reply) bool,
 ) (reply history.Reply, _ error) {
 	var cause error
+	var staleReads []string
 	succeeded := retryUntilOK(ctx, func() bool {
 		reply = c.do(ctx, req)
 		cause = cmp.Or(cause, reply.Err)
-		if isAnswered(reply) {
+		if isAnswered(reply) && !isExpected(reply) {
 			cause = errNotApplied
+			staleReads = append(staleReads, describeStaleRead(req.Key, reply))
 		}
 		return isExpected(reply)
 	})
 	if !succeeded {
 		return reply, fmt.Errorf("%s %s: %w", req.Kind, req.Key, cause)
 	}
+
+	c.staleReads = append(c.staleReads, staleReads...)
 	return reply, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/history"
@@ -35,6 +36,8 @@ type FirstWrite struct {
 	// IgnoredCanary is set if the reason is that the store acknowledged a write of the test canary, but did not apply
 	// it.
 	IgnoredCanary bool `json:"ignored_canary,omitempty"`
+	// StaleReads describes each read that missed the test write, or a write of the test canary that appeared later.
+	StaleReads []string `json:"stale_reads,omitempty"`
 }
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
@@ -45,10 +48,11 @@ type firstWriter struct {
 	failures    int
 	timeout     time.Duration
 	errorCounts map[Refusal]int
+	staleReads  []string // see [FirstWrite.StaleReads]
 }
 
-// sendFirstWrite sends a test write and reads it back, and retries both until timeout. It does not verify the value,
-// which is left to the consistency checks.
+// sendFirstWrite sends a test write and reads it back, and retries both until timeout. The history has neither, so the
+// result reports a wrong answer.
 func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
 	if p.spec.Load.HTTP.ReadsBack() {
 		return p.runPreflight(ctx, timeout)
@@ -86,7 +90,7 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 		out.VisibleAtReplicas = p.bypassProxy
 	default:
 		if _, ok = w.sendUntilOK(limited, write); ok {
-			_, ok = w.sendUntilOK(limited, p.workload.FinalRead(key))
+			_, ok = w.readBack(limited, write, p.workload.FinalRead(key))
 		}
 		if !ok && p.acceptsKeyOfLoad(ctx, w, write.Kind) {
 			ok = true
@@ -94,9 +98,12 @@ func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out F
 		}
 	}
 	out.IsAcknowledged = ok
+	out.StaleReads = w.staleReads
 	if ok {
 		p.testKey = key
-		if err := p.enableCanaries(ctx); err != nil {
+		staleReads, err := p.enableCanaries(ctx)
+		out.StaleReads = append(out.StaleReads, staleReads...)
+		if err != nil {
 			out.CanaryError = errorText(err)
 			out.IgnoredCanary = errors.Is(err, errNotApplied)
 		}
@@ -161,7 +168,7 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 		defer cancel()
 		direct = replica.Do(once, read)
 	}
-	after, ok := w.sendUntilOK(ctx, read)
+	after, ok := w.readBack(ctx, write, read)
 	p.bypassProxy = isSameReadResult(direct, after) && !isSameReadResult(before, after)
 	if p.bypassProxy {
 		p.readers = readers
@@ -238,6 +245,25 @@ func (p *pool) firstWriteRequest() (write history.Request, key string) {
 		}
 	}
 	return write, key
+}
+
+// readBack repeats the read of an acknowledged write until it succeeds, and notes an answer that misses a put or an
+// append.
+func (w *firstWriter) readBack(ctx context.Context, write, read history.Request) (history.Reply, bool) {
+	reply, ok := w.sendUntilOK(ctx, read)
+	leavesValue := write.Kind == history.Put || write.Kind == history.Append
+	if ok && read.Kind == history.Get && leavesValue && !showsWrite(reply, write) {
+		w.staleReads = append(w.staleReads, describeStaleRead(read.Key, reply))
+	}
+	return reply, ok
+}
+
+func showsWrite(r history.Reply, write history.Request) bool {
+	return r.Found != nil && strings.HasSuffix(*r.Found, write.Value)
+}
+
+func describeStaleRead(key string, r history.Reply) string {
+	return fmt.Sprintf("a read of %s on %s missed an acknowledged test write", key, cmp.Or(r.Node, "the store"))
 }
 
 // sendUntilOK sends a request until it succeeds or ctx ends.

@@ -19,6 +19,8 @@ type untimedClient struct {
 	timeout time.Duration
 	client  Client // nil while it is closed
 
+	staleReads []string // of the canaries' test; see [FirstWrite.StaleReads]
+
 	untimedLog
 }
 

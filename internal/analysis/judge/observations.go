@@ -42,6 +42,7 @@ func (j *judgement) weighObservations() {
 		j.observeOtherStaleReads(),
 		j.observeMissingCanaries(),
 		j.observeIgnoredCanary(),
+		j.observeStaleTestReads(),
 		j.observeRefusals(),
 		j.observeSizeLimit(),
 	})
@@ -172,6 +173,31 @@ func (j *judgement) observeIgnoredCanary() observation {
 		count:     1,
 		what:      "the test of a canary key failed: " + j.rec.Events[i].Text,
 		isClaimed: claimsDurability(j.rec),
+		doubt:     "the store may take only the load's keys and requests; set workload.canaries: false",
+	}
+}
+
+// observeStaleTestReads returns the reads before the load that missed a test write. Their keys are not the load's, so
+// a scenario without canaries makes no claim about them.
+func (j *judgement) observeStaleTestReads() observation {
+	var texts []string
+	for _, e := range j.rec.Events {
+		if e.Type == run.Note && e.Kind == run.StaleTestReadNote {
+			texts = append(texts, e.Text)
+		}
+	}
+	if len(texts) == 0 {
+		return observation{}
+	}
+
+	guarantee := record.ValueOrZero(j.rec.Manifest.Target.Guarantees).Consistency.Promised
+	isGuaranteed := guarantee == run.PromisedYes && !j.rec.Plan.Load.LimitsGuarantee
+	claimsFreshReads := isGuaranteed || expects(j.rec, expect.Linearizable)
+	return observation{
+		check:     run.LinearizableCheck,
+		count:     len(texts),
+		what:      fmt.Sprintf("%s before the load; first, %s", quantity.Plural(len(texts), "wrong answer"), texts[0]),
+		isClaimed: claimsFreshReads && !j.rec.Plan.Load.NoCanaries,
 		doubt:     "the store may take only the load's keys and requests; set workload.canaries: false",
 	}
 }

@@ -207,6 +207,25 @@ func TestCanaryThatTheStoreIgnoredBeforeTheLoadIsNotDropped(t *testing.T) {
 	}
 }
 
+func TestStaleReadBeforeTheLoadIsNotDropped(t *testing.T) {
+	for _, tt := range []struct {
+		expectations []string
+		noCanaries   bool
+		want         string
+	}{
+		{[]string{"linearizable"}, false, "inconclusive"},
+		{[]string{"linearizable"}, true, "pass, 1 against linearizable"},
+		{nil, false, "pass, 1 against linearizable"},
+	} {
+		r := newProgramRun("", tt.expectations...)
+		r.plan.Load.NoCanaries = tt.noCanaries
+		r.addEvent(run.Event{T: -s, Type: run.Note, Kind: run.StaleTestReadNote, Text: "a read missed a write"})
+		if got := outcomeOf(t, r); got != tt.want {
+			t.Errorf("%+v: %s", tt, got)
+		}
+	}
+}
+
 func TestStoreThatServesNoWriteAtTheEndFailsUnlessThereIsEvidence(t *testing.T) {
 	const oom = "OOM command not allowed"
 	probeFor := func(length int64) func(*fakeRun, *run.FailureData) {

@@ -148,7 +148,7 @@ func BriefEventLine(e run.Event) string {
 			return ""
 		}
 	case run.Note:
-		if e.Kind == run.DetailNote {
+		if e.Kind == run.DetailNote || e.Kind == run.StaleTestReadNote {
 			return ""
 		}
 	}
