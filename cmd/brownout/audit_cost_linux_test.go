@@ -22,7 +22,7 @@ var auditedStores = []auditedStore{
 	{kind: "etcd", delay: "0ms", clients: 32, keys: 5000, needs: []needs.Need{needs.Program("etcd")}},
 }
 
-// The subtests are named STORE/LOAD/FAULT, and take less than 5 minutes together. Their table is like that of
+// The subtests are named STORE/LOAD/FAULT, and take about 5 minutes together. Their table is like that of
 // [TestAccuracyCanariesDoNotChangeTimings].
 func TestAccuracyExtraReadsDoNotChangeTimings(t *testing.T) {
 	needs.QuietHost(t)
@@ -32,8 +32,8 @@ func TestAccuracyExtraReadsDoNotChangeTimings(t *testing.T) {
 	logTableHeader(t, "audit reads")
 	for _, store := range auditedStores {
 		for _, fault := range []struct{ name, victim, length string }{
-			{"follower-down", "one follower", "3s"},
-			{"failover", "leader", "5s"},
+			{"follower-down", "one follower", "2s"},
+			{"failover", "leader", "4s"},
 		} {
 			names := []string{store.kind, fmt.Sprintf("%d-clients-%d-keys", store.clients, store.keys), fault.name}
 			t.Run(strings.Join(names, "/"), func(t *testing.T) {
@@ -54,6 +54,7 @@ workload: {load: {closed: true, clients: %d}, mix: {put: 100%%}, keys: {count: %
 timeline:
   baseline: 1s
   faults: [{at: 0s, process.kill: {on: %s, restart: %s}}]
+  recovery: 500ms
 seed: 1
 `, s.kind, s.delay, s.clients, s.keys, victim, length)
 }
