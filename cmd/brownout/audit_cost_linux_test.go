@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
+	"brownout/internal/target/etcd"
 )
 
 // An auditedStore is a target under a closed loop of puts.
@@ -16,10 +17,15 @@ type auditedStore struct {
 	needs         []needs.Need
 }
 
+var anyEtcd = needs.Need{Name: "etcd", External: true, Probe: func() error {
+	_, _, err := etcd.Recipe.Find("")
+	return err
+}}
+
 // The network's delay limits the first store, and CPU time the second.
 var auditedStores = []auditedStore{
 	{kind: "kvserver", delay: "5ms", clients: 8, keys: 2000},
-	{kind: "etcd", delay: "0ms", clients: 32, keys: 5000, needs: []needs.Need{needs.Program("etcd")}},
+	{kind: "etcd", delay: "0ms", clients: 32, keys: 5000, needs: []needs.Need{anyEtcd}},
 }
 
 // The subtests are named STORE/LOAD/FAULT, and take about 5 minutes together. Their table is like that of
@@ -38,7 +44,8 @@ func TestAccuracyExtraReadsDoNotChangeTimings(t *testing.T) {
 			names := []string{store.kind, fmt.Sprintf("%d-clients-%d-keys", store.clients, store.keys), fault.name}
 			t.Run(strings.Join(names, "/"), func(t *testing.T) {
 				needs.Host(t, store.needs...)
-				cells := compareWithout(t, store.scenario(fault.victim, fault.length), "workload.extra_reads", isAuditRead)
+				scenario := store.scenario(fault.victim, fault.length)
+				cells := compareWithout(t, scenario, "workload.extra_reads", isAuditRead)
 				logTableRow(t, append(names, cells...))
 			})
 		}
