@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
@@ -40,6 +41,13 @@ func (j *judgement) applyExcuses(p record.Expectation, e *run.Expectation) bool 
 		}
 	}
 	return false
+}
+
+func (j *judgement) findUnrequestedTimeout(p record.Expectation, v run.Verdict) findings.Finding {
+	if p.Err != nil || p.Metric.Name != metric.Downtime {
+		return findings.Finding{}
+	}
+	return experiment.FindUnrequestedTimeout(j.rec.Manifest.Target.Stores, j.res.Faults, j.metricSource(), p, v)
 }
 
 // findInterference returns a finding if the time that the run lost could change the verdict. It also marks the host as

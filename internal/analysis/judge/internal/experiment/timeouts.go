@@ -1,8 +1,7 @@
-package judge
+package experiment
 
 import (
 	"fmt"
-	"time"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/judge/internal/findings"
@@ -11,16 +10,14 @@ import (
 	"brownout/internal/run"
 )
 
-// findUnrequestedTimeout returns a finding if a limit on the downtime of a failover may have the verdict v only because
+// FindUnrequestedTimeout returns a finding if a limit on the downtime of a failover may have the verdict v only because
 // brownout shortened the store's timeout.
-func (j *judgement) findUnrequestedTimeout(p record.Expectation, v run.Verdict) findings.Finding {
-	if p.Err != nil || p.Metric.Name != metric.Downtime {
-		return findings.Finding{}
-	}
-
-	for _, store := range j.rec.Manifest.Target.Stores {
+func FindUnrequestedTimeout(
+	stores []run.StoreSettings, faults []run.Fault, source metric.Source, p record.Expectation, v run.Verdict,
+) findings.Finding {
+	for _, store := range stores {
 		setting, isUnrequested := store.UnrequestedTimeout()
-		if !isUnrequested || !j.dependsOnDetector(p, v, store.Detector) {
+		if !isUnrequested || !dependsOnDetector(store.Detector, faults, source, p, v) {
 			continue
 		}
 		return findings.Finding{
@@ -34,17 +31,16 @@ func (j *judgement) findUnrequestedTimeout(p record.Expectation, v run.Verdict) 
 
 // dependsOnDetector reports whether a fault caused a failover in the period of a limit on downtime, and the limit might
 // not have had the verdict v with the detector's default timeout.
-func (j *judgement) dependsOnDetector(p record.Expectation, v run.Verdict, detector run.FailureDetector) bool {
-	const observerDelay = int64(time.Second)
-
-	source := j.metricSource()
+func dependsOnDetector(
+	detector run.FailureDetector, faults []run.Fault, source metric.Source, p record.Expectation, v run.Verdict,
+) bool {
 	measured := p.Measure(source, metric.SamplePolicy{})
 	periods, _ := expect.MeasuredPeriods(p.Expression, source)
 
-	var faults, aftermaths []run.Span
-	for _, f := range j.res.Faults {
+	var active, aftermaths []run.Span
+	for _, f := range faults {
 		fault := run.Span{Start: f.Start, End: f.End}
-		faults = append(faults, fault)
+		active = append(active, fault)
 		if record.OverlapWith(record.MergeSpans(periods), f.Start, f.End) == 0 {
 			continue
 		}
@@ -60,7 +56,7 @@ func (j *judgement) dependsOnDetector(p record.Expectation, v run.Verdict, detec
 
 	// A store that waits longer may sit out the fault, and need no election. Or it elects later, by up to twice its
 	// timeout, since it polls at intervals that grow with the timeout.
-	low := float64(record.OverlapWith(record.MergeSpans(faults), measured.Outage.Start, measured.Outage.End))
+	low := float64(record.OverlapWith(record.MergeSpans(active), measured.Outage.Start, measured.Outage.End))
 	high := measured.Value + float64(2*detector.Default)
 	if p.Limit.Form == metric.Ratio {
 		return v == run.Pass
