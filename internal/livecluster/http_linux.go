@@ -105,7 +105,8 @@ func readRequest(body io.Reader) (req request, err error) {
 		return req, errTooLarge
 	}
 
-	decoder := json.NewDecoder(textfile.NewReader(bytes.NewReader(data)))
+	data = textfile.Decode(data)
+	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	err = decoder.Decode(&req)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
