@@ -122,7 +122,19 @@ func measuredSpans(rec *record.Record, period []run.Span) []run.Span {
 	if rec.ForCampaign {
 		period = ownTimeSlices(rec, period)
 	}
-	return record.MergeSpans(period)
+	return untilLoadEnd(rec, period)
+}
+
+// untilLoadEnd returns the merged parts of a period that precede the end of the load. A fault can outlast the load, as
+// when its node restarts, and that time would lower every rate.
+func untilLoadEnd(rec *record.Record, period []run.Span) (parts []run.Span) {
+	for _, s := range record.MergeSpans(period) {
+		if s.Start < rec.LoadEnd() {
+			s.End = min(s.End, rec.LoadEnd())
+		}
+		parts = append(parts, s)
+	}
+	return parts
 }
 
 // coveredTime returns the time by which a count in a period is divided to give a rate.

@@ -201,3 +201,10 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 	rec.Correction = judgetest.WithoutStall(s, 1500*ms)
 	judgetest.AssertEqual(t, "without a change that a stall explains", countLeaderChanges(rec, "", period), 1)
 }
+
+func TestRateOfAFaultThatOutlastsTheLoadCoversOnlyTheLoad(t *testing.T) {
+	rec := judgetest.RecordEndingAt(2*s, judgetest.OkPutsEvery10ms(0, 2*s, ms)...)
+	fault := []run.Span{{Start: s, End: 4 * s}}
+	judgetest.AssertEqual(t, "rate in the table", Tabulate(rec, fault).Ops[AllKinds].Rate, 100)
+	judgetest.AssertEqual(t, "time of a limit's rate", coveredTime(rec, fault), s)
+}

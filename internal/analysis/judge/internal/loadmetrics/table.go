@@ -95,7 +95,7 @@ func Tabulate(rec *record.Record, period []run.Span) run.Phase {
 		return run.Phase{Ops: map[string]run.Ops{AllKinds: {NotMeasured: true}}}
 	}
 
-	period = record.MergeSpans(period)
+	period = untilLoadEnd(rec, period)
 	load := timedLoad(rec, metric.Ops{Kind: AllKinds})
 	hasLatency := rec.Testbed.Tool.UnreliableLatency() == ""
 	rule := LatencyRule(rec)
