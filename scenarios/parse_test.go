@@ -579,7 +579,7 @@ func TestLongErrorMessagesAreShortened(t *testing.T) {
 		{"name: small", "name: " + strings.Repeat("x", 90_000), "at most 64 of a-z"},
 		{"on: leader", "on: " + strings.Repeat("ü", 40_000), "want n1 to n3"},
 		{"  warmup", "  " + strings.Repeat("x", 90_000), "valid fields:"},
-		{"add: 20ms", "trace: '@" + noise + "'", "is not a duration"},
+		{"add: 20ms", "trace: '@" + noise + "'", "is not a delay"},
 	} {
 		_, err := Parse([]byte(strings.Replace(smallScenario, tt.old, tt.new, 1)), "x.yaml")
 		if err == nil || !strings.Contains(err.Error(), tt.want) || len(err.Error()) > 10_000 {

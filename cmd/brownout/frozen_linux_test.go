@@ -21,7 +21,7 @@ var frozenCommands = map[string][]frozenCommand{
 	"run": {
 		{"show run", 0, []string{"FAIL small", "p50(put) 150ms during f1 (n=40)", "fsync +100ms", "disk on n1"}},
 		{"report run", 0, []string{"run/report.html"}},
-		{"diagnose run", 0, []string{"p50(put) 2.27ms → 109ms"}},
+		{"diagnose run", 0, []string{"p99(put) 4.91ms → 306ms", "disk on n1"}},
 		{"trace run", 0, []string{"fsync +101ms"}},
 		{"export run --format csv --out tables/run", 0, []string{"394 rows", "4525 rows", "10452 rows", "43 rows"}},
 		{"run ./run --dry-run", 0, []string{`"scenario": "small"`, "disk.delay", "process.kill"}},

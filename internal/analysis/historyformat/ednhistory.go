@@ -208,7 +208,8 @@ func (e *event) parseHeader(r rawEvent) (isClient bool, err error) {
 
 // parse fills in e from r. isClient is false for an event of the nemesis, Jepsen's fault injector.
 func (e *event) parse(h *History, r rawEvent) (isClient bool, err error) {
-	if isClient, err = e.parseHeader(r); !isClient {
+	isClient, err = e.parseHeader(r)
+	if !isClient {
 		return false, err
 	}
 	d := r.fields

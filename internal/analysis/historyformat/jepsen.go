@@ -30,7 +30,8 @@ func (j *jepsenReader) read(all rawEventSeq) error {
 	var processing sync.WaitGroup
 	hasModel := false
 	for r, err := range all {
-		if readErr = err; err != nil {
+		if err != nil {
+			readErr = err
 			break
 		}
 

@@ -41,7 +41,8 @@ func (r *ednReader) parseJSONAtom(w string) (any, error) {
 
 // jsonField returns a field of a JSON event. It replaces a string with a keyword where EDN uses a keyword.
 func jsonField(object ednMap, name string) (v any, found bool) {
-	if v, found = object[`"`+name+`"`]; !found {
+	v, found = object[`"`+name+`"`]
+	if !found {
 		v, found = object[`":`+name+`"`]
 	}
 	if s, text := v.(ednString); text &&

@@ -100,12 +100,14 @@ var allowedImports = map[[2]string]string{
 	{"cluster", "internal/faultfs"}: "types of mounts",
 	// scenariotest is called by other modules' tests. Like a command, it may use both the packages that run a cluster
 	// and those that analyse the run.
-	{"scenarios/scenariotest", "internal/analysis/judge"}: "it returns verdicts",
-	{"scenarios/scenariotest", "internal/report/text"}:    "it prints them",
-	{"internal/run", "internal/escape/secret"}:            "its files are masked as they are written",
-	{"internal/plan", "internal/selector"}:                "selectors are validated against its list of nodes",
-	{"internal/plan", "internal/nearest"}:                 "through selector, for its hints",
-	{"internal/plan", "internal/quantity"}:                "a load entry prints its rate and sizes",
+	{"scenarios/scenariotest", "internal/analysis/judge"}:    "it returns verdicts",
+	{"scenarios/scenariotest", "internal/report/text"}:       "it prints them",
+	{"internal/run", "internal/escape/secret"}:               "its files are masked as they are written",
+	{"internal/run", "internal/quantity"}:                    "a changed timeout prints its value",
+	{"internal/plan/delaytrace", "internal/escape/textfile"}: "a recording is a user's text file",
+	{"internal/plan", "internal/selector"}:                   "selectors are validated against its list of nodes",
+	{"internal/plan", "internal/nearest"}:                    "through selector, for its hints",
+	{"internal/plan", "internal/quantity"}:                   "a load entry prints its rate and sizes",
 	// The store under test, its clients and the analysis must all compute a key's shard in the same way.
 	{"internal/analysis/judge", "kvserver/slots"}:   "arithmetic",
 	{"internal/campaign/compare", "kvserver/slots"}: "through the judge, which counts late operations",
