@@ -35,10 +35,10 @@ func (r *row) reach(effect *row) float64 {
 	starvesFsyncs := r.state == run.Runnable && r.utilization >= saturatedUtilization && effect.state == run.InDisk
 
 	switch {
-	case r.state == run.Exited && sameNode && effect.state == run.OnLocks && effect.traced != nil:
-		return unlimitedReach // after a restart, commits hold their locks until the replicas have reconnected
 	case r.state == run.Exited && effect.state == run.AsleepInProgram && effect.hasMeter():
 		return 0 // the meter saw this wait while the node was running
+	case r.state == run.Exited && effect.mayAwaitReplicasAfterExitOf(r.node):
+		return unlimitedReach
 	case isOuterStall && sameNode && r.state == run.Exited:
 		return reachOfQueue
 	case effect.isOwnDisk() && r.state == run.OnMemory && !sameNode:
@@ -86,6 +86,19 @@ func (r *row) takesCPUs() bool { return r.state == run.Runnable || slices.Contai
 // isOwnDisk reports whether meters show that the disk of r's node became slow while the others did not.
 func (r *row) isOwnDisk() bool {
 	return r.state == run.InDisk && r.standsOut && !r.onAllNodes && !r.isShared && (r.traced == nil || r.hasMeter())
+}
+
+// mayAwaitReplicasAfterExitOf reports whether the traced requests of r can be commits that wait until the replicas have
+// reconnected after a node's exit. The restarted node shows that as a lock or a sleep. Another node shows a wait for an
+// acknowledgement, which does not tell the replicas apart.
+func (r *row) mayAwaitReplicasAfterExitOf(node string) bool {
+	if r.traced == nil {
+		return false
+	}
+	if r.node == node {
+		return r.state == run.OnLocks || r.state == run.AsleepInProgram
+	}
+	return r.state == run.OnDownstream && rootWaitReason(r.traced.waits[0].RequestWait) == run.WhyRelayed
 }
 
 // isLinkOf reports whether r is a slow link that the calls in the given row pass.

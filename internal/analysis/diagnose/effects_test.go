@@ -15,6 +15,14 @@ func TestRowAccountsOnlyForItsPossibleEffects(t *testing.T) {
 		{"a dead node loses packets", newRow(run.Exited, "n1", 1), newRow(run.OnLink, "n1", 1), reachOfQueue},
 		{"a dead follower does not slow the leader", newRow(run.Exited, "n2", 1), newRow(run.OnLocks, "n1", 1), 0},
 		{
+			"a restarted node sleeps until its replicas are back",
+			newRow(run.Exited, "n1", 1), newRow(run.AsleepInProgram, "n1", 1, tracedAs("blocked")), unlimitedReach,
+		},
+		{
+			"commits wait for the acknowledgement of a dead replica",
+			newRow(run.Exited, "n3", 1), newRow(run.OnDownstream, "n1", 1, tracedAs("peer/relayed")), unlimitedReach,
+		},
+		{
 			"a stopped node has slow fsyncs",
 			newRow(run.NotRunning, "n1", 1), newRow(run.InDisk, "n1", 1), reachOfSameTime,
 		},

@@ -28,6 +28,10 @@ func (o *Observations) findEpisodes(slow []run.Span) (episodes []*row) {
 		return nil
 	}
 
+	// A node that is down waits for nothing, so its other times would look like episodes.
+	if complete := slices.DeleteFunc(slices.Clone(usual), (*timeBreakdown).hasNodeDown); len(complete) > 0 {
+		usual = complete
+	}
 	base := typicalBreakdown(usual, usual[0].leader, typicalQuantile)
 	base.limitToOpening(o.measureBreakdown(opening))
 	counts := map[*row]int{}
@@ -56,6 +60,12 @@ func (o *Observations) findEpisodes(slow []run.Span) (episodes []*row) {
 	slices.SortStableFunc(episodes, func(a, b *row) int { return cmp.Compare(b.ownNS, a.ownNS) })
 	return rowsWhere(episodes, func(e *row) bool {
 		return counts[e] > minStalls || e.state == run.NotRunning || e.state == run.Exited
+	})
+}
+
+func (a *timeBreakdown) hasNodeDown() bool {
+	return slices.ContainsFunc(a.nodeNames, func(node string) bool {
+		return a.addedWait(delaySite{state: run.Exited, node: node}, nil) != nil
 	})
 }
 

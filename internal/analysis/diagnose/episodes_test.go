@@ -37,3 +37,16 @@ func TestShortStallIsReportedOnlyIfSomethingPointsToIt(t *testing.T) {
 		assertEqual(t, d.Text, formatDiagnosis(d), want)
 	}
 }
+
+func TestLongDowntimeDoesNotMakeANodesOrdinaryWaitsAnEpisode(t *testing.T) {
+	down := secs(8, 40)
+	r := scriptedRun{seconds: 40, calls: []scriptedCalls{{secs(0, 8), "n2", fsyncCalls, 5e6}}}
+	o := r.observations()
+	o.stalls = map[string][]run.StallData{"n2": {stallOf(run.NodeDown, down)}}
+
+	var states []run.State
+	for _, e := range o.findEpisodes(nil) {
+		states = append(states, e.state)
+	}
+	assertEqual(t, "episodes", states, []run.State{run.Exited})
+}

@@ -91,6 +91,7 @@ func TestSlowPeriodsComeFromTheClientsLatenciesAlone(t *testing.T) {
 		{"just long enough", 1e6, lasting(secs(8, 9.52), 5e6), "8.0-9.5", ""},
 		{"too short", 1e6, lasting(secs(8, 9.5), 5e6), "", ""},
 		{"nearly the whole run", 1e6, lasting(secs(4, 20), 9e6), "4.0-20.0", ""},
+		{"a first second that is a little faster", 10e6, lasting(secs(1, 20), 6e6), "", ""},
 		{"two slowdowns", 1e6, append(lasting(secs(4, 6), 9e6), lasting(secs(7, 9), 9e6)...), "4.0-6.0 7.0-9.0", ""},
 		{"a tail that recurs", 1e6, stallsAt(11e6, 8, 9, 10), "8.0-10.1", ""},
 		{"a tail that is too low", 1e6, stallsAt(10e6, 8, 9, 10), "", ""},

@@ -19,8 +19,8 @@ const typicalQuantile = 0.3
 const (
 	shortestOpening = minStatsWindow - baselineMargin // in ns
 	maxQuietStretch = 3 * minStatsWindow              // in ns
-	// quietFactor is how much faster than usual a host can be for a few seconds.
-	quietFactor = 2
+	// A host can be this many times faster than usual: for some seconds of a whole run, and for its first seconds.
+	quietFactor, quietOpeningFactor = 2, 1.4
 	// luckyChance is the accepted probability that requests were fast only by chance.
 	luckyChance = 0.02
 )
@@ -73,7 +73,11 @@ func newLoadProfile(ops []packedOp, load run.Span) loadProfile {
 
 	// The opening of a run precedes every slowdown. How long it lasts is unknown, so several lengths are tried.
 	for length := shortestOpening; length < load.Length()/2; length *= 2 {
-		p.addReference(run.Span{Start: load.Start, End: load.Start + length}, 1, luckyChance)
+		factor := 1.0
+		if length < maxQuietStretch {
+			factor = quietOpeningFactor
+		}
+		p.addReference(run.Span{Start: load.Start, End: load.Start + length}, factor, luckyChance)
 	}
 
 	// A run may also begin with its slowdown. Among many later stretches, some are fast by chance.

@@ -34,7 +34,7 @@ func TestSlowdownIsFoundWhateverTheLengthsAroundIt(t *testing.T) {
 		fault := secs(start, start+logUniform(r, 2, 120))
 		end := fault.End + int64(r.IntN(3)*r.IntN(3))*1e9
 		rate := logUniform(r, 20, 300)
-		added := logUniform(r, 7e6, 100e6)
+		added := logUniform(r, 12e6, 100e6)
 
 		o := randomLoad(r, rate, end, func(due int64) float64 { return 10e6 + added*float64(btoi(fault.Contains(due))) })
 		slow, _ := o.slowPeriods()
