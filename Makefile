@@ -87,7 +87,7 @@ bugs: ## the full versions of sampled tests: every broken store, every planted b
 raftbugs: build ## how many planted Raft bugs a default hunt finds; RAFTBUGS="-mode minute -set all" selects (root, 20 min)
 	@$(GO) run ./internal/dev/raftbugs -brownout $(BIN) $(RAFTBUGS)
 
-blindtest: dev ## accuracy of the diagnosis on CASES (72) random faults and CAUSES (20) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 45 min)
+blindtest: dev ## accuracy of the diagnosis on CASES (72) random faults and CAUSES (20) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 50 min)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
 
 incidents: build dev ## accuracy of the diagnosis on 24 incidents in five runtimes; SET=stock: 24 in unmodified programs; PID=1: of diagnose --pid; ONLY=NAME: one incident; AGAIN=DIR: score recorded runs (root, Java, Node.js, Python, PostgreSQL 15, curl; 7 min)
