@@ -50,9 +50,8 @@ func measureOps(t *testing.T, load plan.Load, end int64, ops []history.Op, gates
 		o.Value = new("v")
 		lines = append(bytes.TrimSpace(history.AppendJSON(lines, &o)), '\n')
 	}
-	fsys := fstest.MapFS{
-		run.PlanFile: {Data: plan.Encode(&plan.Plan{Load: load})}, run.EventsFile: {}, run.HistoryFile: {Data: lines},
-	}
+	p := &plan.Plan{Load: load, Phases: []plan.Phase{{Name: "baseline", End: time.Duration(end)}}}
+	fsys := fstest.MapFS{run.PlanFile: {Data: plan.Encode(p)}, run.EventsFile: {}, run.HistoryFile: {Data: lines}}
 	all, err := measure(fsys, run.Result{Phases: []run.Phase{{Name: "baseline", End: end}}}, gates)
 	if err != nil {
 		t.Fatal(err)
