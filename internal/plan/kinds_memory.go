@@ -40,8 +40,8 @@ var memoryKinds = []Kind{
 			"brownout adjusts the memory limit to the node's usage every 50 ms. If the node grows by more than " +
 			"the headroom within that time, the kernel kills it and the run is inconclusive",
 		Probe: "brownout reads how often the node's cgroup hit its memory limit, and how long it waited for " +
-			"memory (PSI). The cgroup must hit the limit at least 5 times per second, and the peak size of its " +
-			"page cache must match the headroom",
+			"memory (PSI). The cgroup must hit the limit at least 5 times per second, and its page cache must " +
+			"usually peak at the headroom",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: LowerIsWorse,

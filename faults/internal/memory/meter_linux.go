@@ -166,12 +166,9 @@ func (m *limitMeter) readLimits() (limits []kernelLimit, err error) {
 // waited for memory, and how much headroom they had.
 type pressureMeter struct {
 	memoryMeter
-	headrooms    []headroomSample
+	headrooms    []headroomTracker
 	firstSamples []memorySample // for each node: the first sample during the fault
 }
-
-// A headroomSample holds the peak of a cgroup's reclaimable memory, in bytes, and the number of polls.
-type headroomSample struct{ peak, n int64 }
 
 func newPressureMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if _, err := headroomRequestOf(d); err != nil {
@@ -191,7 +188,7 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			m.firstSamples = append(m.firstSamples, l)
-			m.headrooms = append(m.headrooms, headroomSample{})
+			m.headrooms = append(m.headrooms, headroomTracker{hits: l.Hits})
 		}
 	}
 	settledAt := time.Now().Add(limitUpdateInterval) // the load process has to fill the headroom first
@@ -202,8 +199,7 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if time.Now().After(settledAt) {
-				m.headrooms[i].peak = max(m.headrooms[i].peak, now.Usage-unreclaimableBytes(now))
-				m.headrooms[i].n++
+				m.headrooms[i].add(now.Usage-unreclaimableBytes(now), now.Hits)
 			}
 		}
 	}
@@ -220,8 +216,8 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			Elapsed:      now.when.Sub(first.when),
 			Hits:         now.Hits - first.Hits,
 			StallTime:    now.stallTime - first.stallTime,
-			PeakHeadroom: m.headrooms[i].peak,
-			Polls:        int(m.headrooms[i].n),
+			PeakHeadroom: m.headrooms[i].usualPeak(),
+			Polls:        m.headrooms[i].polls,
 			OOMKills:     int64(now.OOMKills - m.baseline[i].OOMKills),
 		})
 	}

@@ -3,6 +3,7 @@ package memory
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,13 +18,49 @@ const (
 	minHeadroomToleranceBytes = 2 * minToleranceBytes
 )
 
+// minCyclePolls is the smallest number of polls from which a headroomTracker takes one peak.
+const minCyclePolls = 10
+
+// A headroomTracker estimates a cgroup's headroom from polls of its reclaimable memory, which grows until the cgroup
+// hits its limit. It takes one peak from each cycle of polls that includes a hit.
+type headroomTracker struct {
+	polls int
+	peaks []int64 // in bytes, one for each finished cycle
+
+	hits       uint64 // the cgroup's count of limit hits when the current cycle began
+	cyclePolls int
+	cyclePeak  int64
+}
+
+func (h *headroomTracker) add(reclaimableBytes int64, hits uint64) {
+	h.polls++
+	h.cyclePolls++
+	h.cyclePeak = max(h.cyclePeak, reclaimableBytes)
+	if h.cyclePolls >= minCyclePolls && hits > h.hits {
+		h.peaks = append(h.peaks, h.cyclePeak)
+		h.hits = hits
+		h.cyclePolls = 0
+		h.cyclePeak = 0
+	}
+}
+
+// usualPeak returns the median of the peaks. The highest one would mislead: the limit follows counters that the kernel
+// updates separately, so a single adjustment can be far off.
+func (h *headroomTracker) usualPeak() int64 {
+	if len(h.peaks) == 0 {
+		return h.cyclePeak
+	}
+	slices.Sort(h.peaks)
+	return h.peaks[(len(h.peaks)-1)/2]
+}
+
 // A pressureSample is the observation of one node under memory.pressure.
 type pressureSample struct {
 	Node         string
 	Elapsed      time.Duration
 	Hits         uint64        // how often the cgroup reached its limit in that time
 	StallTime    time.Duration // how long its processes waited for memory in that time
-	PeakHeadroom int64         // the peak of its reclaimable memory, in bytes
+	PeakHeadroom int64         // the usual peak of its reclaimable memory, in bytes
 	Polls        int           // how often the headroom was read
 	OOMKills     int64         // since the baseline
 }

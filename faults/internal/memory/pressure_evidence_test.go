@@ -36,6 +36,39 @@ func TestPressureIsVerifiedWithinItsTolerance(t *testing.T) {
 	}
 }
 
+func TestHeadroomIsTheUsualPeakAtTheLimit(t *testing.T) {
+	// A stretch is a number of polls with the same reclaimable memory.
+	type stretch struct {
+		polls   int
+		bytes   int64
+		hasHits bool
+	}
+	for _, tt := range []struct {
+		name      string
+		stretches []stretch
+		want      int64
+	}{
+		{"one adjustment is far off", []stretch{{10, 16 * mib, true}, {100, 8 * mib, true}}, 8 * mib},
+		{"most adjustments are far off", []stretch{{100, 16 * mib, true}, {10, 8 * mib, true}}, 16 * mib},
+		{"the cache fills slowly", []stretch{{1000, mib, false}, {20, 8 * mib, true}}, 8 * mib},
+		{"the limit is never hit", []stretch{{100, 3 * mib, false}}, 3 * mib},
+	} {
+		var tracker headroomTracker
+		var hits uint64
+		for _, s := range tt.stretches {
+			for range s.polls {
+				if s.hasHits {
+					hits++
+				}
+				tracker.add(s.bytes, hits)
+			}
+		}
+		if got := tracker.usualPeak(); got != tt.want {
+			t.Errorf("%s: got %d bytes, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestPressureWithoutPollsIsInconclusive(t *testing.T) {
 	want := evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseTooShort, Why: "never read"}
 
