@@ -86,16 +86,18 @@ func (t table) mayBeTimeColumn(column int, isFirst bool, q *Quantity, o Options)
 		return isFirst || q == Delay
 	case name != "":
 		return unitOfTimes(name) != 0 && (isFirst || q == Rate)
+	case t.header.cells != nil && t.countsRows(column, 0): // the unnamed index of a data frame
+		return false
 	}
 
 	// Without a header, the first column may also number the rows, or begin a list over several lines.
 	startsAtZero := strings.HasPrefix(start, "0") && !strings.ContainsAny(start, "123456789")
-	return isFirst && (startsAtZero || (o.Column != "" && !t.countsRows(column)))
+	return isFirst && (startsAtZero || (o.Column != "" && !t.countsRows(column, 1)))
 }
 
-func (t table) countsRows(column int) bool {
+func (t table) countsRows(column, first int) bool {
 	for i, r := range t.rows {
-		if r.cellAt(column) != strconv.Itoa(i+1) {
+		if r.cellAt(column) != strconv.Itoa(first+i) {
 			return false
 		}
 	}

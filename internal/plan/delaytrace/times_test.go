@@ -42,6 +42,7 @@ var timedTables = []timedCase{
 	{"a note", "t,rtt_ms\n0,5\n2,9\n\nSource: probe 7\n", twoSecondsApart},
 	{"a coarse clock", "t,rtt_ms\n10:00:00,5\n10:00:01,6\n10:00:01,7\n10:00:02,8\n", "500ms [5ms 6ms 7ms 8ms]"},
 	{"row numbers", "seq,rtt_ms\n0,5\n1,9\n", "0s [5ms 9ms]"},
+	{"the index of a data frame", ",rtt_ms\n0,5\n1,9\n", "0s [5ms 9ms]"},
 	{"time is the round trip", "seq,time_ms\n0,5\n1,9\n", "0s [5ms 9ms]"},
 	{"another duration", "rtt_ms,connect time\n5,3\n9,2\n", "0s [5ms 9ms]"},
 }
@@ -53,7 +54,7 @@ func TestDatesAreReadAsSpreadsheetsWriteThem(t *testing.T) {
 	for _, layout := range []string{
 		time.RFC3339, time.RFC1123, time.UnixDate, time.StampMilli, time.DateTime, time.TimeOnly,
 		"3:04:05 PM", "04:05.0", "02.01.2006 15:04:05", "2.1.06, 15:04:05,000", "02/01/2006 15:04:05",
-		"1/2/2006 3:04:05 PM", "01-02-06 15:04:05",
+		"1/2/2006 3:04:05 PM", "01-02-06 15:04:05", "2.1.2006 15.04.05",
 		"2 Jan 2006 15:04:05", "02-Jan-06 15:04:05", "Monday, January 2, 2006 3:04:05 pm", "2006/1/2 15:04:05",
 		"06-01-02 15:04:05", "20060102T150405", "20060102150405", "02/Jan/2006:15:04:05 -0700", "2006-01-02_15:04:05",
 	} {

@@ -19,6 +19,8 @@ var (
 	// compactTimestampPattern matches a timestamp without separators, such as 20240517T120003.
 	compactTimestampPattern = regexp.MustCompile(`^(20[0-9]{2})([01][0-9])([0-3][0-9])[T_ -]?` +
 		`([0-2][0-9]):?([0-5][0-9]):?([0-5][0-9])\b`)
+	// dottedClockPattern matches a time of day after a date as some locales write it, such as 17.5.2024 12.00.03.
+	dottedClockPattern = regexp.MustCompile(`([0-9] [0-9]{1,2})\.([0-5][0-9])\.([0-5][0-9])\b`)
 	// zoneNamePattern matches a zone such as CEST after a clock. Such a name does not determine an offset.
 	zoneNamePattern = regexp.MustCompile(`:00 [A-Z]{2,4}T\b`)
 	// numericDatePattern matches a date whose order of day and month depends on the locale.
@@ -33,8 +35,12 @@ const midnight = "00:00:00"
 
 func isTimestamp(text string) bool { return hasClock(text) || isDate(text) }
 
-func hasClock(text string) bool {
-	return clockPattern.MatchString(text) || compactTimestampPattern.MatchString(text)
+func hasClock(text string) bool { return clockPattern.MatchString(withColons(text)) }
+
+// withColons rewrites a timestamp so that colons separate the fields of its clock.
+func withColons(text string) string {
+	text = compactTimestampPattern.ReplaceAllString(text, "$1-$2-$3 $4:$5:$6")
+	return dottedClockPattern.ReplaceAllString(text, "$1:$2:$3")
 }
 
 func isDate(text string) bool {
@@ -57,7 +63,7 @@ type timestamp struct {
 }
 
 func splitTimestamp(c cell) timestamp {
-	text := compactTimestampPattern.ReplaceAllString(c.text, "$1-$2-$3 $4:$5:$6")
+	text := withColons(c.text)
 	m := clockPattern.FindStringSubmatch(text)
 	if m == nil {
 		return timestamp{cell: c, date: text, period: day}
