@@ -84,7 +84,8 @@ func (f Metric) ValueIn(v Trial) (float64, bool) {
 	value, ok := f.arrivalCorrectedValue(v)
 	f.Query = f.In(f.Reference())
 	reference, known := f.arrivalCorrectedValue(v)
-	return value / reference, ok && known && reference > 0
+	isExact := known && !f.isLowerBoundIn(v) // dividing by a lower bound would overstate the ratio
+	return value / reference, ok && isExact && reference > 0
 }
 
 // isLowerBoundIn reports whether the metric's value in a trial is only a lower bound.

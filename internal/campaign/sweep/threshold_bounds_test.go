@@ -19,3 +19,17 @@ func TestLatencyThatIsOnlyALowerBoundCountsAsAboveTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestRatioToALowerBoundHasNoValue(t *testing.T) {
+	query := metric.NewQuery("p99", metric.AllOps, metric.Period{})
+	f := newRelativeMetric(query, "baseline")
+	for _, isLowerBound := range []bool{false, true} {
+		trial := Trial{Values: map[string]metric.Measurement{
+			query.String():                {Value: 2e9},
+			query.In("baseline").String(): {Value: 1e9, IsLowerBound: isLowerBound},
+		}}
+		if ratio, ok := f.ValueIn(trial); ok == isLowerBound {
+			t.Errorf("with a lower bound (%v): got %v, %v", isLowerBound, ratio, ok)
+		}
+	}
+}
