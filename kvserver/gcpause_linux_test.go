@@ -21,6 +21,8 @@ func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 	if os.Getenv(childEnv) != "" {
 		debug.SetGCPercent(-1) // No collection is due.
 		procs := runtime.GOMAXPROCS(0)
+		var before, stats runtime.MemStats
+		runtime.ReadMemStats(&before)
 		gcCPUBefore, begun := runtimeMetrics().GCCPUNS, time.Now()
 		for range 2 {
 			if took, err := causeGCPause(requested); err != nil || took < requested {
@@ -28,13 +30,14 @@ func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 			}
 		}
 
+		// Ask the runtime how long it paused: under the race detector, it can preempt the held P.
 		gcCPU := time.Duration(runtimeMetrics().GCCPUNS - gcCPUBefore)
-		if unpaused := time.Since(begun) - 2*requested; gcCPU > unpaused*time.Duration(max(procs, 2)) {
+		runtime.ReadMemStats(&stats)
+		unpaused := time.Since(begun) - time.Duration(stats.PauseTotalNs-before.PauseTotalNs)
+		if gcCPU > unpaused*time.Duration(max(procs, 2)) {
 			t.Errorf("GC CPU time %v, although the world ran for only %v", gcCPU, unpaused)
 		}
 
-		var stats runtime.MemStats
-		runtime.ReadMemStats(&stats)
 		if stats.NumForcedGC != 2 {
 			t.Errorf("two pauses took %d collections", stats.NumForcedGC)
 		}
