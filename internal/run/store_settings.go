@@ -37,17 +37,28 @@ type ChangedSetting struct {
 	Value      string `json:"value"`
 	Default    string `json:"default,omitempty"`     // the store's own default; "" if it has none
 	ByScenario bool   `json:"by_scenario,omitempty"` // false if brownout chose the value
+	// IsFailoverTimeout is set for a timeout that can lengthen a failover, apart from the failure detector's.
+	IsFailoverTimeout bool `json:"failover_timeout,omitempty"`
 }
 
-// ChangedTimeouts names the failure detectors' timeouts that are not the stores' own, as in "down_after=1s (default
-// 30s)", or returns "". Every view of a downtime prints this.
+// ChangedTimeouts names the timeouts of a failover that are not the stores' own, as in "down_after=1s (default 30s)",
+// or returns "". Every view of a downtime prints this.
 func ChangedTimeouts(stores []StoreSettings) string {
 	var all []string
-	for _, store := range stores {
-		d := store.Detector
-		text := fmt.Sprintf("%s=%s (default %s)", d.Setting, quantity.Duration(d.Timeout), quantity.Duration(d.Default))
-		if d.Timeout != d.Default && !slices.Contains(all, text) {
+	add := func(name, value, shipped string) {
+		if text := fmt.Sprintf("%s=%s (default %s)", name, value, shipped); !slices.Contains(all, text) {
 			all = append(all, text)
+		}
+	}
+
+	for _, store := range stores {
+		if d := store.Detector; d.Timeout != d.Default {
+			add(d.Setting, quantity.Duration(d.Timeout), quantity.Duration(d.Default))
+		}
+		for _, c := range store.Changed {
+			if c.IsFailoverTimeout {
+				add(c.Name, c.Value, c.Default)
+			}
 		}
 	}
 	return strings.Join(all, ", ")

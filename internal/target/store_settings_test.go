@@ -68,9 +68,10 @@ func TestEveryStoreNamesItsChangedTimeout(t *testing.T) {
 		config             config
 		named, unrequested string
 	}{
-		{"redis", nil, "down_after=1s (default 30s)", "down_after"},
-		{"redis", config{"down_after": "1s"}, "down_after=1s (default 30s)", ""},
-		{"redis", config{"down_after": "30s"}, "", ""},
+		{"redis", nil, "down_after=1s (default 30s), failover_timeout=5s (default 3m)", "down_after"},
+		{"redis", config{"down_after": "1s", "failover_timeout": "3m"}, "down_after=1s (default 30s)", ""},
+		{"redis", config{"down_after": "30s"}, "failover_timeout=5s (default 3m)", ""},
+		{"redis", config{"down_after": "30s", "failover_timeout": "180s"}, "", ""},
 		{
 			"redis",
 			config{"shards": "3", "conf": "cluster-node-timeout 7000"},

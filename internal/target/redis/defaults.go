@@ -57,7 +57,10 @@ func overrides(config map[string]string, nodes int) []run.ChangedSetting {
 	}
 	if !isClustered(config) {
 		failover = append(failover,
-			run.ChangedSetting{Name: settingFailoverTimeout, Value: config[settingFailoverTimeout], Default: "3m"},
+			run.ChangedSetting{
+				Name: settingFailoverTimeout, Value: config[settingFailoverTimeout], Default: "3m",
+				IsFailoverTimeout: true,
+			},
 			run.ChangedSetting{Name: "parallel-syncs", Value: strconv.Itoa(nodes), Default: "1"})
 	}
 	return slices.Concat(failover, fixedDirectives)
