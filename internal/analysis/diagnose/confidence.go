@@ -25,6 +25,15 @@ func (f *finding) confidenceIn(rows []*row) float64 {
 	return confidenceLikely
 }
 
+// hasUnknownHolder reports whether nothing shows a thread that held the lock for which a request seems to wait. A
+// thread that was asleep for no known reason may only have passed on the end of another wait.
+func hasUnknownHolder(w run.RequestWait) bool {
+	if w.WakerState == "" {
+		return isFromGoroutineSamples(w)
+	}
+	return w.WakerState == run.StateBlocked && w.WakerWhy == ""
+}
+
 // isAmbiguous reports whether another cause could have produced the same row.
 func (f *finding) isAmbiguous(r *row) bool {
 	if r.isExact {
@@ -42,7 +51,7 @@ func (f *finding) isAmbiguous(r *row) bool {
 	}
 
 	wait := r.traced.waits[0].RequestWait
-	holderIsUnknown := r.state == run.OnLocks && isFromGoroutineSamples(wait) && wait.WakerState == ""
+	holderIsUnknown := r.state == run.OnLocks && hasUnknownHolder(wait)
 	mayBeReplica := r.state == run.OnDownstream && rootWaitReason(wait) == run.WhyRelayed
 	// Only a baseline shows whether a queue is too short or the calls in it too slow, and whether long polls are usual.
 	needsBaseline := r.traced.peerAhead() != "" || r.state == inExtraCalls || awaitsEvent(wait)
