@@ -15,6 +15,9 @@ var RetiredKeys = []StoredKey{
 	{File: EventsFile, Event: "keys.dropped"},
 	{File: EventsFile, Event: LoadEnded, Path: "extra_requests.store_was_full"},
 	{File: ResultFile, Path: "load.extra_requests.store_was_full"},
+	{File: "crashtest.json", Path: "stuck.survivable"},
+	{File: "hunt.json", Path: "fault_set"},
+	{File: "hunt.json", Path: "stuck.survivable"},
 }
 
 // A StoredKey names a JSON key of a stored file.

@@ -8,12 +8,8 @@ import (
 	"brownout/internal/seed"
 )
 
-// extraFaultSet is the value of [Report.FaultSet] for hunts that also generate faults from extraTemplates.
-const extraFaultSet = 1
-
-// extraTemplates lists the faults that a hunt injects in addition to [baseTemplates]. They get their own fault plans
-// and their own random stream, so enabling them does not change the other plans of a seed. Their families must differ
-// from those of [baseTemplates]. A correct store survives each of these faults.
+// extraTemplates lists the faults that a hunt injects in addition to [baseTemplates]. They get their own fault plans,
+// so their families must differ from those of [baseTemplates]. A correct store survives each of these faults.
 var extraTemplates = []faultTemplate{
 	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", minFaultLength},
 	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
@@ -28,15 +24,8 @@ var extraTemplates = []faultTemplate{
 // extraPlansPerRun is the number of fault plans in each run that are generated from extraTemplates.
 const extraPlansPerRun = 2
 
-// UseExtraFaults enables the faults in extraTemplates, and records that in the hunt's report r. It does nothing if r
-// belongs to a resumed hunt that began without those faults.
-func (d *Generator) UseExtraFaults(r *Report) {
-	if r.Runs == 0 {
-		r.FaultSet = extraFaultSet
-	}
-	if r.FaultSet < extraFaultSet {
-		return
-	}
+// UseExtraFaults enables the faults in extraTemplates.
+func (d *Generator) UseExtraFaults() {
 	d.extraTemplates = d.supportedTemplates(slices.Concat(extraTemplates, d.dnsAndAddressTemplates))
 }
 

@@ -4,33 +4,18 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"brownout/internal/campaign/search"
 )
 
-func TestEnablingExtraFaultKindsOnlyAddsToTheGeneratedPlans(t *testing.T) {
-	want := NewGenerator(7, threeNodes, supportsAll).Draw(1, plansPerRun, Coverage{})
-	for _, tt := range []struct {
-		name   string
-		report Report
-		added  int
-	}{
-		{"new", Report{}, extraPlansPerRun},
-		{"resumed", Report{Runs: 1, FaultSet: extraFaultSet}, extraPlansPerRun},
-		{"resumed from a report without the added faults", Report{Runs: 1}, 0},
-	} {
-		d := NewGenerator(7, threeNodes, supportsAll)
-		d.UseExtraFaults(&tt.report)
-		got := d.Draw(1, plansPerRun, Coverage{})
-		if len(got) != len(want)+tt.added || (tt.report.FaultSet > 0) != (tt.added > 0) {
-			t.Errorf("%s: %d plans of fault set %d", tt.name, len(got), tt.report.FaultSet)
-		}
-		got = slices.DeleteFunc(got, func(p Plan) bool { return slices.Contains(d.extraCells(), p.Cell) })
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("%s: %s", tt.name, diff)
-		}
+func TestExtraFaultsGetPlansOfTheirOwn(t *testing.T) {
+	d := NewGenerator(7, threeNodes, supportsAll)
+	d.UseExtraFaults()
+	plans := d.Draw(1, plansPerRun, Coverage{})
+	extra := slices.DeleteFunc(plans, func(p Plan) bool { return !slices.Contains(d.extraCells(), p.Cell) })
+	if len(extra) != extraPlansPerRun {
+		t.Errorf("%d plans with extra faults, want %d", len(extra), extraPlansPerRun)
 	}
+
 	for _, family := range familiesOf(extraTemplates) {
 		if slices.Contains(familiesOf(baseTemplates), family) {
 			t.Errorf("both tables have the family %q", family)
@@ -41,7 +26,7 @@ func TestEnablingExtraFaultKindsOnlyAddsToTheGeneratedPlans(t *testing.T) {
 func TestAnExtraFaultAloneFillsARun(t *testing.T) {
 	for _, kind := range []string{"net.mtu", "clock.skew"} {
 		d := NewGenerator(7, threeNodes, func(f search.Fault) bool { return f.Kind == kind })
-		d.UseExtraFaults(&Report{})
+		d.UseExtraFaults()
 		d.UseProcessFaults("worker")
 
 		plans := d.Draw(1, plansPerRun, Coverage{})
@@ -54,7 +39,7 @@ func TestAnExtraFaultAloneFillsARun(t *testing.T) {
 
 func TestFaultFilterAppliesToFaultsOnOneProcess(t *testing.T) {
 	d := NewGenerator(7, threeNodes, func(f search.Fault) bool { return f.Kind == "process.pause" })
-	d.UseExtraFaults(&Report{})
+	d.UseExtraFaults()
 	d.UseProcessFaults("worker")
 
 	if len(d.extraTemplates) != 1 || d.extraTemplates[0].kind != "process.pause" {

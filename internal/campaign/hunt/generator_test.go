@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -42,7 +43,16 @@ func TestPlanGenerationIsDeterministic(t *testing.T) {
 // This test generates plans until nearly all coverage cells are covered, and loads every fifth run as a scenario.
 func TestRandomPlansAreValidScenarios(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		d := NewGenerator(uint64(nodes), search.NumberedLayout(nodes), supportsAll)
+		// A hunt asks the scenario about every fault. That is slow, and only a delay can be too long for its fault.
+		isValid := func(f search.Fault) bool {
+			if f.Kind != "net.delay" {
+				return true
+			}
+			alone := search.Case{Nodes: search.NumberedLayout(nodes), Before: time.Second, Faults: []search.Fault{f}}
+			_, _, err := scenarios.Load(scenarios.Hunted, alone.Set([]string{fmt.Sprint("target.nodes=", nodes)}))
+			return err == nil
+		}
+		d := NewGenerator(uint64(nodes), search.NumberedLayout(nodes), isValid)
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
 			settings, outOfReach := SettingsForRun("kvserver", n)

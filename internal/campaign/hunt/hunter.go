@@ -66,7 +66,7 @@ func (h *Hunter) FirstCase() search.Case {
 }
 
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
-// in timeLeft.
+// in timeLeft. It keeps the final power loss, without which the run may not test durability at all.
 func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Coverage) Session {
 	if measured := h.Report.Failovers; measured != nil && measured.Completed > 0 {
 		h.Generator.OutageLength = min(measured.outageLength(), maxOutageLength)
@@ -77,7 +77,7 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
-		if plans[last].Cell == allNodesPowerLossCell && keepsFinalPowerLoss(like) {
+		if plans[last].Cell == allNodesPowerLossCell {
 			// Use the default power-loss model. The strict model would drop a file whose directory was not synced, and
 			// the run would then not test whether the file's data survive.
 			plans[last].Faults = search.WithDefaultPowerLossModel(plans[last].Faults)
@@ -102,15 +102,6 @@ func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []st
 // minLength returns the length of the run if the store recovers from each plan immediately.
 func (s Session) minLength() time.Duration {
 	return s.Length() - time.Duration(len(s.Plans))*(s.QuietPeriod()-time.Second)
-}
-
-// keepsFinalPowerLoss reports whether to keep a run's final power loss when plans are dropped to fit the time limit. A
-// run without a power loss may not test durability at all.
-//
-// It returns false for a built-in client on nodes named n1 to nN, so that a seed's plans for those targets stay the
-// same.
-func keepsFinalPowerLoss(c search.Case) bool {
-	return !c.Load.Keyed || c.Nodes.Example(0) != plan.NodeName(0)
 }
 
 // Run injects plans until the time limit or a violation. The report is valid even after an error.
@@ -199,7 +190,7 @@ func (h *Hunter) limitTrials(s Session, trials *plan.Trials) (begun *int) {
 	begun = new(int)
 	trials.Begin = func(i int) bool {
 		p := s.Plans[i]
-		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell && keepsFinalPowerLoss(s.Case))
+		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell)
 		if !required && (*begun < i || !h.CanStartTrial(p.length()+time.Second)) {
 			return false
 		}

@@ -11,7 +11,7 @@ func TestDNSFaultPlansForceNameLookups(t *testing.T) {
 	for _, newAddresses := range []bool{false, true} {
 		d := NewGenerator(7, threeNodes, supportsAll)
 		d.UseDNSFaults(newAddresses)
-		d.UseExtraFaults(&Report{})
+		d.UseExtraFaults()
 		drawn := map[string]bool{}
 		for run := range 100 {
 			for _, p := range d.Draw(run, plansPerRun, Coverage{}) {

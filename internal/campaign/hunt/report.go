@@ -43,9 +43,6 @@ type Report struct {
 	Workloads map[string]int   `json:"workloads,omitempty"`
 	FileOps   []FileOp         `json:"file_ops,omitempty"`
 	Time      search.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
-	// FaultSet is extraFaultSet if the hunt also uses the extra fault templates, and otherwise 0; see
-	// [Generator.UseExtraFaults].
-	FaultSet int `json:"fault_set,omitempty"`
 	// Calls is nil unless the hunt injects faults into an application's calls; see [Hunter.UseCalls].
 	Calls *CallCoverage `json:"calls,omitempty"`
 	// Graphs is nil unless the hunt injects link graphs; see [Hunter.UseGraphs].

@@ -118,7 +118,6 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		all.SearchTime += r.SearchTime
 		all.Time = all.Time.Plus(r.Time)
 		all.Runs += r.Runs
-		all.FaultSet = max(all.FaultSet, r.FaultSet)
 		all.Failovers = all.Failovers.plus(r.Failovers)
 		all.addLeaderOutages(&r.LeaderOutages)
 		all.Races = all.Races.plus(r.Races)

@@ -88,7 +88,6 @@ func (f Failure) toFailedRecovery() FailedRecovery {
 		Run:        f.Run,
 		Why:        f.Why,
 		CrashPoint: f.CrashPoint,
-		Survivable: true,
 		Timeline:   f.Timeline,
 		Story:      f.Story,
 

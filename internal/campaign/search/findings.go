@@ -131,13 +131,10 @@ func formatRuns(r FailureRate) string { return fmt.Sprint(r.Hits, " of ", quanti
 type FailedRecovery struct {
 	Run        string `json:"run"`
 	Why        string `json:"why"`
-	CrashPoint string `json:"point,omitempty"` // the crash point, in a crashtest
-	Call       string `json:"call,omitempty"`  // the calls that had faults in the last plan
-	File       string `json:"file,omitempty"`  // path of the scenario file with the plan
-	// Survivable is always true in new reports. Older versions set it to false if the faults affected a majority of the
-	// nodes.
-	Survivable bool `json:"survivable"`
-	Reproduced bool `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
+	CrashPoint string `json:"point,omitempty"`      // the crash point, in a crashtest
+	Call       string `json:"call,omitempty"`       // the calls that had faults in the last plan
+	File       string `json:"file,omitempty"`       // path of the scenario file with the plan
+	Reproduced bool   `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
 
 	StuckReplica string `json:"stuck_replica,omitempty"` // see [Finding.StuckReplica]
 

@@ -320,8 +320,6 @@ func HuntVariants(run int) (out [][]string, unreachable []string) {
 	case 0:
 		out = append(out,
 			[]string{set + "snapshot_threshold=32", set + "snapshot_interval=50ms", set + "trailing_logs=1"})
-		// Followers do install snapshots in these runs. Aiming faults at that state would change every seed's plans.
-		unreachable = []string{"snapshot install"}
 	case 1:
 		out = append(out,
 			[]string{set + "snapshot_threshold=16", set + "snapshot_interval=20ms", set + "trailing_logs=64"})

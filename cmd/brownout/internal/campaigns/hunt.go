@@ -123,7 +123,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 			h.Workloads = def.Kind.Workloads
 		}
 	}
-	h.Generator = s.newFaultGenerator(opt.Seed, &h.Report)
+	h.Generator = s.newFaultGenerator(opt.Seed)
 	if !opt.noActions {
 		h.Generator.UseActions(s.isValidTimeline)
 	}

@@ -15,14 +15,14 @@ import (
 )
 
 // newFaultGenerator returns the generator of the random faults that "brownout hunt" injects.
-func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Generator {
+func (s *faultSearch) newFaultGenerator(seed uint64) *hunt.Generator {
 	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f search.Fault) bool {
 		return s.maySelectFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
 	})
 	if s.plan.NeedsDNS() || (s.baseScenario.Target.Compose != nil && len(s.Like.Nodes) > 1) {
 		g.UseDNSFaults(s.plan.ChangesAddresses())
 	}
-	g.UseExtraFaults(r)
+	g.UseExtraFaults()
 	for _, name := range s.processNames() {
 		g.UseProcessFaults(name)
 	}

@@ -30,7 +30,7 @@ func TestRandomFaultsIncludeOnlyKindsThatSuitTheScenario(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cells := s.newFaultGenerator(1, &hunt.Report{}).Cells()
+		cells := s.newFaultGenerator(1).Cells()
 		for family, want := range map[string]bool{"wall clock": tt.clock, "one process": tt.processes, "zeros": true} {
 			if got := slices.ContainsFunc(cells, func(c hunt.Cell) bool { return c.Family == family }); got != want {
 				t.Errorf("%s: draws %s: %v, want %v", tt.set, family, got, want)
