@@ -200,7 +200,7 @@ func (s Scenario) withDefaults() Scenario {
 		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipfExponent)
 	}
 	if w.Kind == catalog.Default {
-		w.Kind = "" // A plan omits the default workload kind, for compatibility with older plans.
+		w.Kind = "" // In a plan, the default workload has no kind.
 	}
 	if len(w.Mix) == 0 {
 		k, _ := target.LookupKind(s.Target.clientProtocol())

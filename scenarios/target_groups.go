@@ -209,14 +209,7 @@ func (t Target) toPlan() plan.Target {
 }
 
 // routingKeywords are the values of workload.endpoints that cannot be used as the name of a group.
-var routingKeywords = []string{"leader", plan.RouteAny, "nearest", selector.Client}
-
-// isRoutingKeyword reports whether a value of workload.endpoints is a routing mode, as opposed to a node or a group.
-// For compatibility, a group may be called round_robin, and the value then refers to that group.
-func (t *Target) isRoutingKeyword(endpoints string) bool {
-	return slices.Contains(routingKeywords, endpoints) ||
-		(endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
-}
+var routingKeywords = []string{"leader", plan.RouteAny, "nearest", plan.RouteRoundRobin, selector.Client}
 
 // validateGroups checks the target's node groups, their programs and the setup steps.
 func (t *Target) validateGroups() (out []spec.Problem) {
@@ -398,13 +391,13 @@ func (s *Scenario) validateEndpoints() []spec.Problem {
 	places := program.PlannedNodeInfos(planned)
 	entry := slices.IndexFunc(places,
 		func(p program.NodeInfo) bool { return p.Name == endpoints || p.Group == endpoints })
-	if t.isRoutingKeyword(endpoints) {
+	if slices.Contains(routingKeywords, endpoints) {
 		entry = slices.IndexFunc(places, func(p program.NodeInfo) bool { return !p.Auxiliary })
 	} else if err := cluster.CheckNode(endpoints); err != nil {
 		return []spec.Problem{spec.ProblemAt("workload.endpoints", err, clusterFieldPaths...)}
 	} else if entry < 0 || (len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n")) {
 		names := slices.Sorted(slices.Values(append(cluster.Nodes.Groups(), cluster.Nodes.Example(0))))
-		known := slices.Concat(routingKeywords[:3], []string{plan.RouteRoundRobin}, slices.Compact(names))
+		known := slices.Concat(routingKeywords[:len(routingKeywords)-1], slices.Compact(names))
 		msg := fmt.Sprintf("%q is not one of %s", endpoints, strings.Join(known, ", "))
 		return []spec.Problem{spec.ProblemAt("workload.endpoints",
 			spec.NewUnknownWordProblem(msg, endpoints, known, ""), clusterFieldPaths...)}

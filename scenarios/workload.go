@@ -394,13 +394,12 @@ func (w Workload) hasSteadyRate(timeline Timeline) bool {
 }
 
 // withoutClientFields clears the fields of the built-in clients if a load tool replaces these, so that the fields
-// influence neither the validation nor the plan. Backoff influences neither, and stays for the hash of a scenario that
-// was built in Go.
+// influence neither the validation nor the plan.
 func (w Workload) withoutClientFields() Workload {
 	if w.Tool == nil {
 		return w
 	}
-	return Workload{Tool: w.Tool, Timeout: w.Timeout, HTTP: w.HTTP, Backoff: w.Backoff}
+	return Workload{Tool: w.Tool, Timeout: w.Timeout, HTTP: w.HTTP}
 }
 
 // planLoad converts the workload to a [plan.Load]. It sorts the operation mix into the fixed order of the workload

@@ -291,7 +291,7 @@ func (s *Scenario) validateHTTPEndpoints(groupTarget plan.Target) []spec.Problem
 		p.Msg = "endpoints: client needs a client program"
 		p.Hint = "use leader, any, nearest, a node or a group"
 	case load.Port == 0 && groupTarget.Program != nil && groupTarget.Program.Port == 0 &&
-		!s.Target.isRoutingKeyword(s.Workload.Endpoints):
+		!slices.Contains(routingKeywords, s.Workload.Endpoints):
 		p.Msg = s.Workload.Endpoints + " has no client port"
 		p.Hint = "write workload.port: 8080"
 	case load.Scheme == "https" && s.Target.toPlan().TLS == nil:
