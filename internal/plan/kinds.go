@@ -111,7 +111,6 @@ type Kind struct {
 	// ProviderFor returns the only provider that supports the given parameters, or "". It may be nil.
 	ProviderFor func(Params) string
 	Advice      Advice
-	Nullable    NullableKeys
 
 	// Culprit is the resource that the fault slows down, as the diagnosis names it, such as "cpu". `brownout whatif`
 	// ranks the fault under it. It is "" for a fault that causes errors or crashes instead.
@@ -120,13 +119,6 @@ type Kind struct {
 	RestartsByDefault bool // whether a scenario may leave out both `for` and the parameter restart
 	MayBeOpenEnded    bool // whether, in a running cluster, the fault without a length lasts until it is removed
 }
-
-// NullableKeys lists keys of "measured" that scripts rely on, separated by spaces. Each is null unless the meter has a
-// value for it. Some need a probe, which a run does not send, and others need a packet or a call that was timed.
-type NullableKeys struct{ Fault, Heal string }
-
-// packetShareKeys are the [NullableKeys] of a fault on a share of the packets.
-const packetShareKeys = "n hits percent expected_percent sigma_percent off_sigmas p50_ns"
 
 // Setup holds the settings of a scenario on which a fault can depend.
 type Setup struct {

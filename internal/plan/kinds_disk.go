@@ -65,7 +65,6 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
 		Subsystem: SubsystemDisk,
-		Nullable:  NullableKeys{Fault: "p10_ns p50_ns p99_ns node_n node_hits", Heal: "p10_ns p50_ns"},
 		Effects:   always(LoadsHostDisk),
 		Check:     checkDiskDelay,
 		Advice:    diskAdvice,
@@ -116,7 +115,6 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
 		Subsystem:    SubsystemDisk,
-		Nullable:     NullableKeys{Fault: "on_ns returned others_n", Heal: "p50_ns"},
 		Effects:      always(LoadsHostDisk),
 		Check:        checkDiskHang,
 		Advice:       diskAdvice,
@@ -140,7 +138,6 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
 		Subsystem:    SubsystemDisk,
-		Nullable:     NullableKeys{Fault: "bytes_per_s", Heal: "bytes_per_s"},
 		Effects:      always(LoadsHostDisk),
 		Advice:       diskAdvice,
 		Culprit:      "disk",
@@ -163,7 +160,6 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
 		Subsystem:    SubsystemDisk,
-		Nullable:     NullableKeys{Fault: "ops_per_s", Heal: "ops_per_s"},
 		Effects:      always(LoadsHostDisk),
 		Advice:       diskAdvice,
 		Culprit:      "disk",
@@ -188,7 +184,6 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.error", Doc: "make a node's file operations fail",
 		Subsystem: SubsystemDisk,
-		Nullable:  NullableKeys{Fault: "percent sigma_percent others node_n node_hits", Heal: "p50_ns"},
 		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Advice:    diskAdvice,
 		Providers: []Provider{
@@ -227,7 +222,6 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.full", Doc: "fill a node's disk, so that growing a file fails with ENOSPC",
 		Subsystem: SubsystemDisk,
-		Nullable:  NullableKeys{Fault: "percent sigma_percent others", Heal: "p50_ns"},
 		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Advice:    diskAdvice,
 		Providers: []Provider{providerFUSE},
@@ -276,7 +270,6 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads from its disk",
 		Subsystem: SubsystemDisk,
-		Nullable:  NullableKeys{Fault: "percent sigma_percent others", Heal: "p50_ns"},
 		Effects:   always(DamagesData | LoadsHostDisk),
 		Advice:    diskAdvice,
 		Providers: []Provider{providerFUSE},

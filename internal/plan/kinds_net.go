@@ -7,7 +7,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.delay", Doc: "add latency to every packet in one direction of a link",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Fault: "n p50_ns p99_ns max_ns sd_ns reverse_p50_ns", Heal: "p50_ns"},
 		Effects:   always(AltersPackets),
 		Check:     checkNetDelay,
 		Advice:    netAdvice,
@@ -55,7 +54,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.loss", Doc: "drop packets in one direction of a link",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Fault: packetShareKeys, Heal: "percent p50_ns"},
 		Effects:   packetLossEffects,
 		Advice:    netAdvice,
 		Culprit:   "network",
@@ -116,7 +114,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.duplicate", Doc: "duplicate packets in one direction of a link",
 		Subsystem:    SubsystemNetwork,
-		Nullable:     NullableKeys{Fault: packetShareKeys, Heal: "percent"},
 		Effects:      always(AltersPackets),
 		Advice:       netAdvice,
 		Culprit:      "network",
@@ -134,7 +131,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.reorder", Doc: "reorder packets in one direction of a link",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Fault: packetShareKeys, Heal: "percent"},
 		Effects:   always(AltersPackets),
 		Advice:    netAdvice,
 		Culprit:   "network",
@@ -159,7 +155,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.corrupt", Doc: "corrupt packets in one direction of a link",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Fault: packetShareKeys + " checksum_errors", Heal: "percent"},
 		Effects:   packetLossEffects,
 		Advice:    netAdvice,
 		Culprit:   "network",
@@ -178,7 +173,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.rate", Doc: "limit the bandwidth in one direction of a link",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Fault: "n bits_per_s sd_bits_per_s packets probe_bytes tcp_bits_per_s", Heal: "bits_per_s"},
 		Effects:   always(AltersPackets),
 		Advice: Advice{
 			NoAffectedCall: netAdvice.NoAffectedCall,
@@ -222,7 +216,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.mtu", Doc: "drop large packets in one direction of a link (an MTU black hole)",
 		Subsystem:  SubsystemNetwork,
-		Nullable:   NullableKeys{Fault: "n links lost_percent passed passed_n control_n", Heal: "p50_ns"},
 		Effects:    blackHoleEffects,
 		Advice:     Advice{NoAffectedCall: "lower size, or raise workload.value"},
 		CheckSetup: checkBelowMTU,
@@ -248,7 +241,6 @@ var netKinds = []Kind{
 	{
 		Name: "net.partition", Doc: "partition the network by dropping all packets on some links",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Fault: "n links lost_percent passed passed_n", Heal: "p50_ns"},
 		Effects:   blackHoleEffects,
 		Advice:    netAdvice,
 		Providers: []Provider{providerEBPF},

@@ -34,7 +34,6 @@ var netTCPKinds = []Kind{
 	{
 		Name: "net.halfopen", Doc: "silently drop all packets of established TCP connections",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Fault: "udp_passed udp_n"},
 		Effects:   blackHoleEffects,
 		Advice:    netAdvice,
 		Check:     checkIdleTimeout,
@@ -62,7 +61,6 @@ var netTCPKinds = []Kind{
 	{
 		Name: "net.flood", Doc: "flood a link with TCP and UDP traffic that competes with the target's",
 		Subsystem: SubsystemNetwork,
-		Nullable:  NullableKeys{Heal: "n p50_ns"},
 		Advice:    netAdvice,
 		Culprit:   "network",
 		Providers: []Provider{{Name: "flows"}},

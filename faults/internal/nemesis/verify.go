@@ -108,9 +108,6 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		limited, stop := context.WithTimeoutCause(window, length, errInterimMeasurement)
 		windowStart := time.Now()
 		r, answer, err := a.meter.Measure(limited, params)
-		if r.Values != nil {
-			r.Values = withNulls(r.Values, nullableFaultKeys(l.Kind, params))
-		}
 		unsure, isUnsure := errors.AsType[*fault.InconclusiveError](err)
 		early := limited.Err() == nil // the meter returned early because it has enough samples
 		early = early && (c == nil || !l.Profile.OnOff() || offChecks.inactive+offChecks.stillActive > 0)
@@ -430,7 +427,7 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 				e.Measured = r.Values
 			}
 		default:
-			e.Measured = withNulls(r.Values, nullableHealKeys(l.Kind))
+			e.Measured = r.Values
 			e.Text = answer.Why + note
 			if answer.Yes {
 				e.Healed = run.HealedYes
