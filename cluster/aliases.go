@@ -1,10 +1,7 @@
 package cluster
 
 import (
-	"net/netip"
-
 	"brownout/cluster/internal/sandbox"
-	"brownout/cluster/network"
 )
 
 // These types are also used inside a node. For their fields, see `go doc brownout/cluster/internal/sandbox NAME`.
@@ -43,12 +40,3 @@ const (
 	ContainerIDBase = sandbox.ContainerIDBase // the host's ID of a container's root
 	ContainerIDs    = sandbox.ContainerIDs    // the number of a container's user and group IDs
 )
-
-// IP4 calls [network.IP4].
-func IP4(i int) netip.Addr { return network.IP4(i) }
-
-// IP6 calls [network.IP6].
-func IP6(i int) netip.Addr { return network.IP6(i) }
-
-// HasIP6 calls [network.HasIP6].
-func HasIP6() bool { return network.HasIP6() }

@@ -2,7 +2,7 @@
 // can be injected into single nodes and links. [Up] starts a cluster from a [Config], and [Cluster.Down] removes it.
 // Both need root.
 //
-// Each [Node] has its own network, PID, mount, UTS and IPC namespaces, cgroup and disk. A private [Switch] connects the
+// Each [Node] has its own network, PID, mount, UTS and IPC namespaces, cgroup and disk. A private [network.Switch] connects the
 // nodes to each other and to the clients. Nodes come in groups ([Group]), and a group's [Target] supplies the program
 // that its nodes run. The package provides the mechanisms that faults use, such as [Node.Kill], [Node.SetDisk] and
 // [network.Switch.Impair]. The caller decides which fault to inject and when.
@@ -15,6 +15,6 @@
 // The supervisor starts its helper processes by executing [Config.Exe], which must call [RunHelper] first.
 //
 // If the supervisor is killed, the kernel kills each init process, and the namespaces and their mounts disappear with
-// the processes that held them. [ReaperMain] then removes the run's cgroups and its AppArmor namespace, and "brownout
+// the processes that held them. The reaper then removes the run's cgroups and its AppArmor namespace, and "brownout
 // clean" removes anything else that is left. The nodes' logs and data are stored in the run directory, [Config.Dir].
 package cluster

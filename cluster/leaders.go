@@ -77,11 +77,6 @@ func (g ReplicaGroup) In() string {
 	return " in " + g.Name
 }
 
-// Copies returns the statuses of the nodes that hold a copy of the group's shard.
-func (g ReplicaGroup) Copies() []Status {
-	return slices.DeleteFunc(slices.Clone(g.Statuses), func(s Status) bool { return s.Absent })
-}
-
 func (g ReplicaGroup) allowsManyLeaders() bool {
 	return slices.ContainsFunc(g.Statuses, func(s Status) bool { return s.Leaders == ManyLeaders })
 }

@@ -95,10 +95,10 @@ func (r *reaper) stop(ctx context.Context) error {
 	}
 }
 
-// ReaperMain is the main function of "brownout _reaper NAME". It waits until the process that started it exits, and
+// reaperMain is the main function of "brownout _reaper NAME". It waits until the process that started it exits, and
 // then kills the processes in the cgroups called NAME and removes those cgroups. Until then, it passes the
 // signals that end a job on to that process.
-func ReaperMain(args []string) int {
+func reaperMain(args []string) int {
 	reportSignals(os.NewFile(4, "signals"))
 	if len(args) != 1 {
 		return 2

@@ -55,15 +55,6 @@ func SelectParsed(s selector.Selector, st []Status, rng *rand.Rand) ([]string, e
 	return slices.Compact(names), nil
 }
 
-// SplitShard splits a selector term such as "leader of shard 2" into its role and its shard. If the term names no
-// shard, SplitShard returns the term unchanged, shard 0 and false.
-func SplitShard(word string) (role string, shard int, given bool) {
-	if w := selector.Parse(word).Words[0]; w.Of != "" && w.Shard >= 0 {
-		return w.Name, w.Shard, true
-	}
-	return word, 0, false
-}
-
 // selectTerm resolves one comma-separated term of a selector.
 func selectTerm(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) {
 	if w.Of != "" && w.Shard >= 0 && w.Kind != selector.Role {

@@ -18,16 +18,6 @@ func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
 	return n.sendRequest(ctx, "trap calls", sandbox.Request{Verb: sandbox.VerbTrapRules, Rules: &r})
 }
 
-// TrapStats returns, for each class of file operation, how many of the node's calls the rules of [Node.SetTrap]
-// affected. The calls of brownout's probes are not counted.
-func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error) {
-	r, err := n.sandbox.call(ctx, sandbox.Request{Verb: sandbox.VerbTrapStats})
-	if err != nil {
-		return nil, fmt.Errorf("read the seccomp statistics of %s: %w", n.name, err)
-	}
-	return r.TrapStats, nil
-}
-
 // Trapped returns the classes of file operations that seccomp intercepts; see [Config.Trap].
 func (n *Node) Trapped() []faultfs.Op { return n.sandbox.cluster.cfg.Trap }
 

@@ -5,7 +5,6 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/internal/plan"
 )
 
 // This file uses the API of package faults as another program would. It contains no test function. It only has to keep
@@ -51,11 +50,9 @@ var (
 	_ func(context.Context, string) ([]faults.Row, error)                                             = faults.Quick
 	_ func(context.Context, faults.Places, string, string, faults.PathOptions) ([]faults.Path, error) = faults.ProbePath
 	_ func(context.Context, *cluster.Cluster) (string, error)                                         = faults.DiskCost
-	_ func([]plan.Fault) string                                                                       = faults.BlockFor
-	_                                                                                                 = []string{faults.PlanePeer, faults.PlaneClient, faults.PlaneBoth, faults.RowOK, faults.RowOff, faults.RowUnavailable}
+	_                                                                                                 = []string{faults.RowOK, faults.RowOff, faults.RowUnavailable}
 	_                                                                                                 = faults.Site{Nodes: []string{"n1"}, Links: []faults.Link{{From: "n1", To: "n2"}}}
 	_                                                                                                 = faults.State{ID: "f1", Nodes: []string{"n1"}}
 	_ error                                                                                           = &faults.Refusal{Fault: "f1"}
 	_                                                                                                 = faults.Places{"n1": faults.Place{}}
-	_                                                                                                 = faults.Row{Others: faults.Names{"wire"}}
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/faults/faultstest"
 	"brownout/faults/internal/fault"
+	"brownout/faults/internal/faultstest"
 	"brownout/internal/dev/needs"
 )
 

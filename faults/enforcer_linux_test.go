@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults"
 	"brownout/faults/internal/fault"
 	"brownout/internal/dev/needs"
@@ -155,7 +156,7 @@ func TestLiveRejectingPartitionResetsAndRefusesConnections(t *testing.T) {
 	c := startCluster(t, 1)
 	bench, n := faults.NewBench(faults.Bed{Cluster: c}), c.Nodes()[0]
 	addrs := []netip.Addr{n.IP4()}
-	if cluster.HasIP6() {
+	if network.HasIP6() {
 		addrs = append(addrs, n.IP6())
 	}
 	toClient := linkSite("n1", cluster.ClientName)

@@ -70,8 +70,6 @@ type (
 	// A Row is one result of [Survey] or [Calibrate]. It reports whether this host supports a kind of fault, or how
 	// accurately the fault was injected.
 	Row = fault.Row
-	// Names is a list of names that is never encoded as null in JSON.
-	Names = fault.Names
 )
 
 // These are the verdicts of a [Row]. RowOff means that the fault was not verified at the requested intensity.
@@ -92,11 +90,4 @@ const (
 	GoalPauseTime = fault.GoalPauseTime
 	GoalChange    = fault.GoalChange
 	CalmPct       = fault.CalmPct
-)
-
-// The Plane constants select which traffic a partition affects: between nodes, between clients and nodes, or both.
-const (
-	PlanePeer   = nemesis.PlanePeer
-	PlaneClient = nemesis.PlaneClient
-	PlaneBoth   = nemesis.PlaneBoth
 )

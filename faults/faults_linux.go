@@ -77,10 +77,6 @@ func ProbePath(ctx context.Context, places Places, a, b string, opt PathOptions)
 	return net.ProbePath(ctx, places, a, b, opt)
 }
 
-// BlockFor returns the file system that the nodes need on dedicated block devices for these faults, or "" if no fault's
-// provider acts on such a device; see [cluster.Config].
-func BlockFor(fs []plan.Fault) string { return fault.DisksFor(mechanismTable, fs, true).Block }
-
 // Needs returns the disk setup that the nodes must start with to support these faults; see [cluster.Config].
 func Needs(fs []plan.Fault) cluster.Disk {
 	return disksFor(fs, !errors.Is(faultfs.CheckSupport(), errors.ErrUnsupported))
@@ -115,25 +111,13 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 func RunHelper(argv []string) (code int, isHelper bool) {
 	switch helpers.Name(argv) {
 	case "_spin":
-		return SpinMain(argv[2:]), true
+		return cpu.SpinMain(argv[2:]), true
 	case "_tenant":
-		return TenantMain(argv[2:]), true
+		return tenant.LoadProcessMain(argv[2:]), true
 	case "_fileprobe":
-		return FileProbeMain(argv[2:]), true
+		return disk.FileProbeMain(argv[2:]), true
 	case "_flood":
-		return FloodMain(argv[2:]), true
+		return net.FloodMain(argv[2:]), true
 	}
 	return cluster.RunHelper(argv)
 }
-
-// SpinMain is the main function of "brownout _spin", a busy loop that stands in for a node's load.
-func SpinMain(args []string) int { return cpu.SpinMain(args) }
-
-// TenantMain is the main function of "brownout _tenant", which generates CPU, memory, disk or network load.
-func TenantMain(args []string) int { return tenant.LoadProcessMain(args) }
-
-// FileProbeMain is the main function of "brownout _fileprobe", which times operations on a disk.
-func FileProbeMain(args []string) int { return disk.FileProbeMain(args) }
-
-// FloodMain is the main function of "brownout _flood", which sends the traffic of the fault net.flood.
-func FloodMain(args []string) int { return net.FloodMain(args) }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults"
 	"brownout/faults/internal/fault"
 	"brownout/internal/dev/needs"
@@ -237,7 +238,7 @@ func TestLiveTCPAdaptsToASmallMTUWhenICMPErrorsAreSent(t *testing.T) {
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: n.Name()}}}
 	// the address is tested twice, to check that the sender forgets the path MTU after the heal
 	addrs := []netip.Addr{n.IP4(), n.IP4()}
-	if cluster.HasIP6() {
+	if network.HasIP6() {
 		addrs = append(addrs, n.IP6())
 	}
 	for _, ip := range addrs {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults"
 	"brownout/internal/dev/needs"
 	"brownout/internal/sys/netns"
@@ -15,7 +15,7 @@ import (
 )
 
 var needsNetem = needs.Need{Name: "netem", Probe: func() error {
-	_, err := cluster.ProbeNetem(context.Background())
+	_, err := network.ProbeNetem(context.Background())
 	return err
 }}
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // Downstream configures a write-through cache that speaks the Redis protocol. The leader writes a key's new value to it
@@ -229,10 +230,10 @@ func (w *cacheWriter) run() error {
 			if w.ctx.Err() != nil {
 				return nil // abort answers the waiting commands
 			}
-			w.tracer.Note(&stages.Record{
-				Kind: stages.Through, Group: w.group, Peer: stages.NoPeer, A: ds[0].times.index,
+			w.tracer.Note(&stagefile.Record{
+				Kind: stagefile.Through, Group: w.group, Peer: stagefile.NoPeer, A: ds[0].times.index,
 				B: ds[len(ds)-1].times.index,
-				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: w.tracer.Now()},
+				T: [9]int64{stagefile.ThroughBegun: begun, stagefile.ThroughDone: w.tracer.Now()},
 			})
 			// Dequeue before replying, so that a client that has its reply finds space in the queue for its next write.
 			w.dequeue(ds)

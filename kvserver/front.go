@@ -12,6 +12,7 @@ import (
 	"brownout/kvserver/internal/resp"
 	"brownout/kvserver/internal/transport"
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A frontEnd serves the Redis protocol. Each connection has a reader goroutine, which parses commands, serves reads and
@@ -119,7 +120,7 @@ type client struct {
 
 	wmu          sync.Mutex // guards w and traceRecords
 	w            *resp.Writer
-	traceRecords []stages.Record // trace records of the requests whose replies wait for the next flush
+	traceRecords []stagefile.Record // trace records of the requests whose replies wait for the next flush
 
 	mu           sync.Mutex      // guards the following fields
 	pending      []*commandBatch // unanswered batches of writes, in the order of arrival
@@ -468,7 +469,7 @@ func (f *frontEnd) flushLocked(cl *client) {
 	}
 	now := f.tracer.Now()
 	for i := range cl.traceRecords {
-		cl.traceRecords[i].T[stages.Sent] = now
+		cl.traceRecords[i].T[stagefile.Sent] = now
 		f.tracer.Note(&cl.traceRecords[i])
 	}
 	cl.traceRecords = cl.traceRecords[:0]
@@ -488,7 +489,7 @@ func (f *frontEnd) traceBatch(cl *client, r *commandBatch) {
 	}
 	mark := uint8(0)
 	if slow {
-		mark = stages.Slow
+		mark = stagefile.Slow
 	}
 	for i := range r.call.ops {
 		o := &r.call.ops[i]
@@ -500,15 +501,15 @@ func (f *frontEnd) traceBatch(cl *client, r *commandBatch) {
 		default:
 			continue // other commands do not appear in a workload's history, so they need no record
 		}
-		cl.traceRecords = append(cl.traceRecords, stages.Record{
-			Kind: stages.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stages.NoPeer,
+		cl.traceRecords = append(cl.traceRecords, stagefile.Record{
+			Kind: stagefile.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stagefile.NoPeer,
 			N: uint32(cl.id),
-			A: stages.Hash(o.args[0], value), B: at.index,
+			A: stagefile.Hash(o.args[0], value), B: at.index,
 			T: [...]int64{
-				stages.Received: r.receivedAt, stages.Parsed: r.parsedAt, stages.Queued: at.queued,
-				stages.Proposed: at.proposed,
-				stages.Locking:  at.locking, stages.Locked: at.locked, stages.Answered: at.answered,
-				stages.Encoding: now, stages.Sent: 0,
+				stagefile.Received: r.receivedAt, stagefile.Parsed: r.parsedAt, stagefile.Queued: at.queued,
+				stagefile.Proposed: at.proposed,
+				stagefile.Locking:  at.locking, stagefile.Locked: at.locked, stagefile.Answered: at.answered,
+				stagefile.Encoding: now, stagefile.Sent: 0,
 			},
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"brownout/kvserver/internal/binfmt"
 	"brownout/kvserver/internal/keyspace"
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A result is the outcome of a command, before it is encoded as a reply.
@@ -95,11 +96,11 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		f.keys.Publish()
 		f.position.Store(f.appliedIndex)
 		f.locks.end(&t)
-		f.tracer.Note(&stages.Record{
-			Kind: stages.Apply, Group: f.group, Peer: stages.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
+		f.tracer.Note(&stagefile.Record{
+			Kind: stagefile.Apply, Group: f.group, Peer: stagefile.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
 			T: [9]int64{
-				stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waitedNS,
-				stages.ApplyDone: f.tracer.Now(),
+				stagefile.ApplyBegun: begun, stagefile.ApplyDecoded: decoded, stagefile.ApplyLocked: decoded + t.waitedNS,
+				stagefile.ApplyDone: f.tracer.Now(),
 			},
 		})
 	}()

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A proposer batches the writes of all connections into Raft entries. The writes that queue up until the [window] allows
@@ -56,7 +57,7 @@ type proposal struct {
 
 	takenAt  time.Time
 	future   raft.ApplyFuture // nil if the entry could not be encoded
-	trace    stages.Record
+	trace    stagefile.Record
 	stopBugs func()
 }
 
@@ -264,12 +265,12 @@ func (p *proposer) propose(entry *proposal, encoder *entryEncoder) {
 		entry.refuse("ERR " + err.Error())
 		return
 	}
-	entry.trace = stages.Record{
-		Kind:  stages.Encode,
+	entry.trace = stagefile.Record{
+		Kind:  stagefile.Encode,
 		Group: p.group,
-		Peer:  stages.NoPeer,
+		Peer:  stagefile.NoPeer,
 		N:     uint32(len(data)),
-		T:     [9]int64{stages.EncodeBegun: p.tracer.At(entry.takenAt), stages.EncodeDone: p.tracer.Now()},
+		T:     [9]int64{stagefile.EncodeBegun: p.tracer.At(entry.takenAt), stagefile.EncodeDone: p.tracer.Now()},
 	}
 
 	entry.future = p.raft.Apply(data, time.Duration(p.cfg.Timeout))

@@ -20,6 +20,7 @@ import (
 
 	"brownout/kvserver/internal/transport"
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // Main runs the command "kvserver --config FILE". It serves until ctx ends.
@@ -127,7 +128,7 @@ func openServer(c Config, logTo io.Writer, hooks testHooks) (_ *server, err erro
 		}
 	}()
 	if c.Stages != "" {
-		h := stages.Header{Node: c.ID}
+		h := stagefile.Header{Node: c.ID}
 		for _, p := range c.Peers {
 			h.Members = append(h.Members, p.ID)
 		}

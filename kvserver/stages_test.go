@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"brownout/kvserver/kvload"
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder follows one write and one read through the trace records of
@@ -30,7 +30,7 @@ func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 		c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
 	}
 	c.mustReply(`"v19"`, "GET", "k19")
-	notes := map[string][]stages.Record{}
+	notes := map[string][]stagefile.Record{}
 	read := func(id string) {
 		f, err := os.Open(file(id))
 		if err != nil {
@@ -38,7 +38,7 @@ func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 		}
 		defer f.Close()
 		notes[id] = nil
-		err = stages.Read(f, func(h *stages.Header, r *stages.Record) {
+		err = stagefile.Read(f, func(h *stagefile.Header, r *stagefile.Record) {
 			if h.Node != id || len(h.Members) != 3 {
 				t.Errorf("header %+v", h)
 			}
@@ -52,13 +52,15 @@ func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 		read(k.configs[lead].ID)
 		own := notes[k.configs[lead].ID]
 		last := slices.IndexFunc(own,
-			func(r stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "v19") })
+			func(r stagefile.Record) bool {
+				return r.Kind == stagefile.Request && r.A == stagefile.Hash("k19", "v19")
+			})
 		if last < 0 {
 			return false
 		}
 		acked := 0
 		for _, r := range own {
-			if r.Kind == stages.Send && r.A <= own[last].B && own[last].B <= r.B && r.T[stages.SendAcked] != 0 {
+			if r.Kind == stagefile.Send && r.A <= own[last].B && own[last].B <= r.B && r.T[stagefile.SendAcked] != 0 {
 				acked++
 			}
 		}
@@ -71,7 +73,7 @@ func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 		read(conf.ID)
 	}
 	leader := k.configs[lead].ID
-	one := func(node, what string, is func(*stages.Record) bool) stages.Record {
+	one := func(node, what string, is func(*stagefile.Record) bool) stagefile.Record {
 		t.Helper()
 		for i := range notes[node] {
 			if r := &notes[node][i]; is(r) {
@@ -79,7 +81,7 @@ func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 			}
 		}
 		t.Fatalf("%s noted no %s", node, what)
-		return stages.Record{}
+		return stagefile.Record{}
 	}
 	rising := func(what string, times ...int64) {
 		t.Helper()
@@ -91,42 +93,44 @@ func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 		}
 	}
 	put := one(leader, "write",
-		func(r *stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "v19") })
+		func(r *stagefile.Record) bool {
+			return r.Kind == stagefile.Request && r.A == stagefile.Hash("k19", "v19")
+		})
 	index := put.B
-	holds := func(kind stages.Kind) func(*stages.Record) bool {
-		return func(r *stages.Record) bool { return r.Kind == kind && r.A <= index && index <= r.B }
+	holds := func(kind stagefile.Kind) func(*stagefile.Record) bool {
+		return func(r *stagefile.Record) bool { return r.Kind == kind && r.A <= index && index <= r.B }
 	}
-	rising("write", put.T[stages.Received], put.T[stages.Parsed], put.T[stages.Queued], put.T[stages.Proposed],
-		put.T[stages.Answered], put.T[stages.Encoding], put.T[stages.Sent])
-	coded := one(leader, "encode", holds(stages.Encode))
-	if coded.T[stages.EncodeBegun] != put.T[stages.Proposed] || coded.N == 0 {
-		t.Errorf("encoded at %v, %d bytes; proposed at %d", coded.T, coded.N, put.T[stages.Proposed])
+	rising("write", put.T[stagefile.Received], put.T[stagefile.Parsed], put.T[stagefile.Queued], put.T[stagefile.Proposed],
+		put.T[stagefile.Answered], put.T[stagefile.Encoding], put.T[stagefile.Sent])
+	coded := one(leader, "encode", holds(stagefile.Encode))
+	if coded.T[stagefile.EncodeBegun] != put.T[stagefile.Proposed] || coded.N == 0 {
+		t.Errorf("encoded at %v, %d bytes; proposed at %d", coded.T, coded.N, put.T[stagefile.Proposed])
 	}
-	own := one(leader, "store", holds(stages.Store))
-	rising("leader's log", append([]int64{put.T[stages.Proposed], coded.T[stages.EncodeDone]},
-		own.T[:stages.StoreDone+1]...)...)
-	applied := one(leader, "apply", holds(stages.Apply))
-	rising("apply", own.T[stages.StoreDone], applied.T[stages.ApplyBegun], applied.T[stages.ApplyDecoded],
-		applied.T[stages.ApplyLocked], applied.T[stages.ApplyDone], put.T[stages.Answered])
+	own := one(leader, "store", holds(stagefile.Store))
+	rising("leader's log", append([]int64{put.T[stagefile.Proposed], coded.T[stagefile.EncodeDone]},
+		own.T[:stagefile.StoreDone+1]...)...)
+	applied := one(leader, "apply", holds(stagefile.Apply))
+	rising("apply", own.T[stagefile.StoreDone], applied.T[stagefile.ApplyBegun], applied.T[stagefile.ApplyDecoded],
+		applied.T[stagefile.ApplyLocked], applied.T[stagefile.ApplyDone], put.T[stagefile.Answered])
 	acked := 0
 	for i, conf := range k.configs {
 		if conf.ID == leader {
 			continue
 		}
-		got := one(conf.ID, "receive", holds(stages.Receive))
-		kept := one(conf.ID, "store", holds(stages.Store))
-		rising(conf.ID+"'s part", got.T[stages.ReceiveBegun], got.T[stages.ReceiveDecoded], kept.T[stages.StoreBegun],
-			kept.T[stages.StoreCoded], kept.T[stages.StoreWritten], kept.T[stages.StoreSynced],
-			kept.T[stages.StoreDone], got.T[stages.ReceiveAnswered])
+		got := one(conf.ID, "receive", holds(stagefile.Receive))
+		kept := one(conf.ID, "store", holds(stagefile.Store))
+		rising(conf.ID+"'s part", got.T[stagefile.ReceiveBegun], got.T[stagefile.ReceiveDecoded], kept.T[stagefile.StoreBegun],
+			kept.T[stagefile.StoreCoded], kept.T[stagefile.StoreWritten], kept.T[stagefile.StoreSynced],
+			kept.T[stagefile.StoreDone], got.T[stagefile.ReceiveAnswered])
 		if int(got.Peer) != lead {
 			t.Errorf("%s had it from member %d, want %d", conf.ID, got.Peer, lead)
 		}
-		sent := one(leader, "send to "+conf.ID, func(r *stages.Record) bool {
-			return holds(stages.Send)(r) && int(r.Peer) == i && r.T[stages.SendAcked] != 0
+		sent := one(leader, "send to "+conf.ID, func(r *stagefile.Record) bool {
+			return holds(stagefile.Send)(r) && int(r.Peer) == i && r.T[stagefile.SendAcked] != 0
 		})
-		rising("there and back", sent.T[stages.SendBegun], got.T[stages.ReceiveBegun], kept.T[stages.StoreDone],
-			sent.T[stages.SendAcked])
-		if sent.T[stages.SendAcked] <= applied.T[stages.ApplyBegun] {
+		rising("there and back", sent.T[stagefile.SendBegun], got.T[stagefile.ReceiveBegun], kept.T[stagefile.StoreDone],
+			sent.T[stagefile.SendAcked])
+		if sent.T[stagefile.SendAcked] <= applied.T[stagefile.ApplyBegun] {
 			acked++
 		}
 	}
@@ -134,8 +138,8 @@ func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 		t.Error("applied before any follower had answered")
 	}
 	get := one(leader, "read",
-		func(r *stages.Record) bool { return r.Kind == stages.Request && r.A == stages.Hash("k19", "") })
-	rising("read", get.T[:stages.Sent+1]...)
+		func(r *stagefile.Record) bool { return r.Kind == stagefile.Request && r.A == stagefile.Hash("k19", "") })
+	rising("read", get.T[:stagefile.Sent+1]...)
 	if get.B != 0 {
 		t.Errorf("a read has entry %d", get.B)
 	}

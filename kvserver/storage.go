@@ -9,6 +9,7 @@ import (
 
 	"brownout/kvserver/internal/logstore"
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A storage holds the persistent state of one Raft group: log entries, term and vote, and snapshots.
@@ -113,19 +114,19 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 	}
 	m.bytes.Add(uint64(n))
 	if m.tracer != nil && err == nil && len(logs) > 0 {
-		rec := stages.Record{
-			Kind: stages.Store, Group: m.group, Peer: stages.NoPeer, N: uint32(n), A: logs[0].Index,
+		rec := stagefile.Record{
+			Kind: stagefile.Store, Group: m.group, Peer: stagefile.NoPeer, N: uint32(n), A: logs[0].Index,
 			B: logs[len(logs)-1].Index,
-			T: [9]int64{stages.StoreBegun: m.tracer.At(start), stages.StoreDone: m.tracer.At(start.Add(took))},
+			T: [9]int64{stagefile.StoreBegun: m.tracer.At(start), stagefile.StoreDone: m.tracer.At(start.Add(took))},
 		}
 		m.diskTimes.Note(&rec, m.tracer)
 		m.tracer.Note(&rec)
 		for _, l := range logs {
 			if l.Term != m.lastTracedTerm {
 				m.lastTracedTerm = l.Term
-				m.tracer.Note(&stages.Record{
-					Kind: stages.Term, Group: m.group, Peer: stages.NoPeer, A: l.Index,
-					B: l.Term, T: [9]int64{rec.T[stages.StoreBegun]},
+				m.tracer.Note(&stagefile.Record{
+					Kind: stagefile.Term, Group: m.group, Peer: stagefile.NoPeer, A: l.Index,
+					B: l.Term, T: [9]int64{rec.T[stagefile.StoreBegun]},
 				})
 			}
 		}

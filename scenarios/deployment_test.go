@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/plan"
 )
 
 const (
@@ -59,7 +60,7 @@ func TestStoredPlanMasksCredentialsAndRecordsRestartPolicyAndShard(t *testing.T)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if stored := string(secret.MaskJSON(Encode(p))); !strings.Contains(stored, tt.want) {
+		if stored := string(secret.MaskJSON(plan.Encode(p))); !strings.Contains(stored, tt.want) {
 			t.Errorf("%s, %s: the plan lacks %s:\n%s", tt.target, tt.fault, tt.want, stored)
 		}
 	}

@@ -4,8 +4,8 @@
 // [Load] and [Parse] read a [Scenario] from YAML, and [Resolve] turns it into a [plan.Plan]. [LoadSweep] reads a
 // scenario whose fields vary over lists of values. These functions work on any operating system.
 //
-// Run and the functions for long-running clusters, such as StartServer, exist only on Linux and need root. Run only
-// records a run. To get its verdict, as in a Go test, use package scenariotest.
+// Run exists only on Linux and needs root. It only records a run. To get its verdict, as in a Go test, use package
+// scenariotest.
 //
 // # Files
 //

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"brownout/internal/target/program"
-	"brownout/internal/testbed"
 	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -25,9 +24,6 @@ const (
 	UnusedField    = spec.UnusedField   // the field has no effect; see [Scenario.Warnings]
 	UnknownLeader  = spec.UnknownLeader // the field needs a leader, but brownout cannot find one
 )
-
-// A TargetError reports that the system under test cannot be run. It is returned before the run has created anything.
-type TargetError = testbed.TargetError
 
 // firstOnUnknownLeader removes all errors but the first that follow from a leader that brownout cannot find.
 func firstOnUnknownLeader(errs Errors) Errors {

@@ -127,9 +127,6 @@ func hashScenarioValue(s Scenario) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Encode returns the plan as JSON, in the form that is stored as plan.json.
-func Encode(p *plan.Plan) []byte { return plan.Encode(p) }
-
 // maxOpsCacheEntries is the maximum number of entries in opsCache.
 const maxOpsCacheEntries = 64
 

@@ -40,7 +40,7 @@ func TestEncodedPlanMatchesGoldenFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Ops.Rows = p.Ops.Rows[:12]
-	got := Encode(p)
+	got := plan.Encode(p)
 	const golden = "testdata/small.plan.json"
 	if *updateGolden {
 		if err := os.WriteFile(golden, got, 0o644); err != nil {
@@ -67,7 +67,7 @@ func TestPlanDependsOnlyOnScenarioAndSeed(t *testing.T) {
 		plans = append(plans, p)
 	}
 	a, b, c := plans[0], plans[1], plans[2]
-	if !bytes.Equal(Encode(a), Encode(b)) {
+	if !bytes.Equal(plan.Encode(a), plan.Encode(b)) {
 		t.Error("the same seed gave different bytes")
 	}
 	if a.Ops.SHA256 == c.Ops.SHA256 {
@@ -93,19 +93,19 @@ func TestPlanEncodingRoundTrips(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := Encode(p)
+	b := plan.Encode(p)
 	var back plan.Plan
 	if err := json.Unmarshal(b, &back); err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(Encode(&back), b) {
+	if !bytes.Equal(plan.Encode(&back), b) {
 		t.Error("encoding what was decoded gives other bytes")
 	}
 	if n := bytes.Count(b, []byte("\n      {\"op\":")); n != len(p.Ops.Rows) {
 		t.Errorf("%d lines of operations, want %d", n, len(p.Ops.Rows))
 	}
 	p.Ops.Rows = nil
-	if err := json.Unmarshal(Encode(p), &back); err != nil {
+	if err := json.Unmarshal(plan.Encode(p), &back); err != nil {
 		t.Errorf("without operations: %v", err)
 	}
 }
@@ -326,7 +326,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("parsed, but: %v\n%s", err, src)
 		}
 		b, err := resolve(s, s.Seed, "v0", describeFirstOps)
-		if err != nil || !bytes.Equal(Encode(a), Encode(b)) {
+		if err != nil || !bytes.Equal(plan.Encode(a), plan.Encode(b)) {
 			t.Fatalf("resolved twice to different bytes: %v", err)
 		}
 	})

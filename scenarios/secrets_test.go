@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/plan"
 )
 
 const scenarioWithSecrets = `version: 1
@@ -48,7 +49,7 @@ func TestStoredScenarioReplacesSecretsWithEnvironmentVariables(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			stored := string(source) + string(secret.MaskJSON(Encode(p)))
+			stored := string(source) + string(secret.MaskJSON(plan.Encode(p)))
 			if strings.Contains(stored, "made-up") || !strings.Contains(stored, tt.keeps) {
 				t.Errorf("want no secret, and %s, in:\n%s", tt.keeps, stored)
 			}

@@ -81,17 +81,6 @@ func (s *Switch) HealFlow(f Flow) error {
 	return nil
 }
 
-// FlowDropped returns how many packets of a flow have been dropped since the call of [Switch.CutFlow].
-func (s *Switch) FlowDropped(f Flow) (n uint64, ok bool) {
-	c := &s.flows
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.prog == nil {
-		return 0, false
-	}
-	return c.prog.DroppedPackets(f)
-}
-
 // Flows returns the number of flows whose packets are being dropped; see [Switch.CutFlow].
 func (s *Switch) Flows() int {
 	s.flows.mu.Lock()

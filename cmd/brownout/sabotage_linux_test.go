@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -249,7 +249,7 @@ func TestLiveOverloadedOrKilledLinkEmulatorMakesRunInconclusive(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	const fault = "net.delay: {from: n1, to: n2, add: 30ms}"
-	target := netip.AddrPortFrom(cluster.IP4(1), 9) // a port of n2 without a listener
+	target := netip.AddrPortFrom(network.IP4(1), 9) // a port of n2 without a listener
 	for _, tt := range []struct {
 		name  string
 		fault string

@@ -47,8 +47,8 @@ type Recorder struct {
 	watcherDone chan struct{} // closed when watchStalls has returned
 
 	mu             sync.Mutex
-	buf            []Record
-	flushBuf       []Record
+	buf            []stagefile.Record
+	flushBuf       []stagefile.Record
 	quota          int // number of Request records that may still be recorded before the next flush
 	slowQuota      int // number of additional slow Request records that may still be recorded before the next flush
 	slowThreshold  int64
@@ -58,14 +58,14 @@ type Recorder struct {
 }
 
 // Open returns a Recorder that creates the trace file at path, or appends to it. The caller sets h.Node and h.Members.
-func Open(path string, h Header) (*Recorder, error) {
+func Open(path string, h stagefile.Header) (*Recorder, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
 	r := &Recorder{
 		baseTime: time.Now(), path: path, maxFileBytes: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}),
 		watcherDone: make(chan struct{}),
-		quota:       requestsPerFlush, slowQuota: requestsPerFlush, slowThreshold: math.MaxInt64, buf: make([]Record, 0,
+		quota:       requestsPerFlush, slowQuota: requestsPerFlush, slowThreshold: math.MaxInt64, buf: make([]stagefile.Record, 0,
 			1024),
 	}
 	offset, err := timeNamespaceOffset()
@@ -134,7 +134,7 @@ func (r *Recorder) rotate() error {
 	if err := r.file.Close(); err != nil {
 		return err
 	}
-	if err := os.Rename(r.path, Old(r.path)); err != nil {
+	if err := os.Rename(r.path, stagefile.Old(r.path)); err != nil {
 		return err
 	}
 	var err error
@@ -144,7 +144,7 @@ func (r *Recorder) rotate() error {
 	if err := r.writeHeader(); err != nil || lost == 0 {
 		return err
 	}
-	return r.write((&Record{Kind: Lost, Peer: NoPeer, A: uint64(lost)}).Append(nil))
+	return r.write((&stagefile.Record{Kind: stagefile.Lost, Peer: stagefile.NoPeer, A: uint64(lost)}).Append(nil))
 }
 
 // write appends b to the file. If it fails, it removes any part of b that was written.
@@ -194,7 +194,7 @@ func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 }
 
 // Note adds a copy of rec to the buffer. If the buffer is full, the record is counted as lost.
-func (r *Recorder) Note(rec *Record) {
+func (r *Recorder) Note(rec *stagefile.Record) {
 	if r == nil {
 		return
 	}
@@ -238,7 +238,7 @@ func (r *Recorder) flushLoop() {
 func (r *Recorder) flush(lost uint64) bool {
 	r.unwritten = stagefile.AppendBlock(r.unwritten, r.flushBuf...)
 	if lost > 0 {
-		r.unwritten = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.unwritten)
+		r.unwritten = (&stagefile.Record{Kind: stagefile.Lost, Peer: stagefile.NoPeer, A: lost}).Append(r.unwritten)
 	}
 	r.unwrittenOrLost = r.unwrittenOrLost + uint64(len(r.flushBuf)) + lost
 	r.unwrittenRecords += int64(len(r.flushBuf))
@@ -247,7 +247,7 @@ func (r *Recorder) flush(lost uint64) bool {
 	}
 	if r.err = r.write(r.unwritten); r.err != nil {
 		if r.unwrittenRecords > maxBufferedRecords {
-			r.unwritten = (&Record{Kind: Lost, Peer: NoPeer, A: r.unwrittenOrLost}).Append(r.unwritten[:0])
+			r.unwritten = (&stagefile.Record{Kind: stagefile.Lost, Peer: stagefile.NoPeer, A: r.unwrittenOrLost}).Append(r.unwritten[:0])
 			r.unwrittenRecords = 0
 		}
 		return true

@@ -9,13 +9,15 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"brownout/kvserver/stages/stagefile"
 )
 
 // readAll decodes all records in b and the node of each. It skips stall records, which a busy host may cause.
-func readAll(t *testing.T, b []byte) (nodes []string, recs []Record) {
+func readAll(t *testing.T, b []byte) (nodes []string, recs []stagefile.Record) {
 	t.Helper()
-	err := Read(bytes.NewReader(b), func(h *Header, r *Record) {
-		if r.Kind == Still {
+	err := stagefile.Read(bytes.NewReader(b), func(h *stagefile.Header, r *stagefile.Record) {
+		if r.Kind == stagefile.Still {
 			return
 		}
 		nodes = append(nodes, h.Node)
@@ -29,12 +31,12 @@ func readAll(t *testing.T, b []byte) (nodes []string, recs []Record) {
 
 func TestTraceRecordsSurviveRestartAndTornWrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notes", "stages.bin")
-	want := []Record{
-		{Kind: Request, Code: 3, Peer: NoPeer, N: 7, A: Hash("k1", []byte("v")), B: 12, T: [9]int64{1, 2, 3, 4, 5, 6, 7, 8, 9}},
-		{Kind: Send, Peer: 2, Group: 3, A: 12, B: 13, T: [9]int64{SendAcked: 1 << 60}},
+	want := []stagefile.Record{
+		{Kind: stagefile.Request, Code: 3, Peer: stagefile.NoPeer, N: 7, A: stagefile.Hash("k1", []byte("v")), B: 12, T: [9]int64{1, 2, 3, 4, 5, 6, 7, 8, 9}},
+		{Kind: stagefile.Send, Peer: 2, Group: 3, A: 12, B: 13, T: [9]int64{stagefile.SendAcked: 1 << 60}},
 	}
 	for range 2 { // the second pass appends to the file, like a restarted node
-		r, err := Open(path, Header{Node: "n1", Members: []string{"n1", "n2"}})
+		r, err := Open(path, stagefile.Header{Node: "n1", Members: []string{"n1", "n2"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +51,7 @@ func TestTraceRecordsSurviveRestartAndTornWrite(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.Write(want[0].Append(nil)[:Size/2])
+		f.Write(want[0].Append(nil)[:stagefile.Size/2])
 		f.Close()
 	}
 	b, err := os.ReadFile(path)
@@ -114,7 +116,7 @@ func TestLatencyHistogramBucketsAreAccurateToOneEighthOfTheValue(t *testing.T) {
 
 func TestFileRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stages.bin")
-	r, err := Open(path, Header{Node: "n1"})
+	r, err := Open(path, stagefile.Header{Node: "n1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +131,7 @@ func TestFileRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 	}
 	for part := range uint64(3) {
 		for i := range uint64(4) {
-			if r.flushBuf = []Record{{Kind: Store, A: 10*part + i}}; !r.flush(0) {
+			if r.flushBuf = []stagefile.Record{{Kind: stagefile.Store, A: 10*part + i}}; !r.flush(0) {
 				t.Fatal(r.err)
 			}
 		}
@@ -141,14 +143,14 @@ func TestFileRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 	}
 	r.file.Close()
 	var got []uint64
-	for _, name := range []string{Old(path), path} {
+	for _, name := range []string{stagefile.Old(path), path} {
 		b, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, recs := readAll(t, b)
 		for _, rec := range recs {
-			if rec.Kind == Lost {
+			if rec.Kind == stagefile.Lost {
 				rec.A += 1000
 			}
 			got = append(got, rec.A)
@@ -160,13 +162,13 @@ func TestFileRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 }
 
 func TestRecorderCountsAndReportsLostRecords(t *testing.T) {
-	full := &Recorder{buf: make([]Record, maxBufferedRecords)}
-	full.Note(&Record{Kind: Store})
+	full := &Recorder{buf: make([]stagefile.Record, maxBufferedRecords)}
+	full.Note(&stagefile.Record{Kind: stagefile.Store})
 	if full.lostRecords != 1 || len(full.buf) != maxBufferedRecords {
 		t.Errorf("%d lost, %d kept", full.lostRecords, len(full.buf))
 	}
 	path := filepath.Join(t.TempDir(), "stages.bin")
-	r, err := Open(path, Header{Node: "n1"})
+	r, err := Open(path, stagefile.Header{Node: "n1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +179,7 @@ func TestRecorderCountsAndReportsLostRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, _ := os.ReadFile(path)
-	if _, recs := readAll(t, b); len(recs) != 1 || recs[0].Kind != Lost || recs[0].A != 5 {
+	if _, recs := readAll(t, b); len(recs) != 1 || recs[0].Kind != stagefile.Lost || recs[0].A != 5 {
 		t.Errorf("%+v", recs)
 	}
 }
@@ -198,14 +200,14 @@ func TestRecorderContinuesAfterFailedWrite(t *testing.T) {
 	defer file.Close()
 	for _, tt := range []struct {
 		failed int // number of records in the write that fails
-		want   []Record
+		want   []stagefile.Record
 	}{
-		{2, []Record{{Kind: Store}, {Kind: Store}, {Kind: Apply}}},
-		{maxBufferedRecords + 1, []Record{{Kind: Lost, Peer: NoPeer, A: maxBufferedRecords + 1}, {Kind: Apply}}},
+		{2, []stagefile.Record{{Kind: stagefile.Store}, {Kind: stagefile.Store}, {Kind: stagefile.Apply}}},
+		{maxBufferedRecords + 1, []stagefile.Record{{Kind: stagefile.Lost, Peer: stagefile.NoPeer, A: maxBufferedRecords + 1}, {Kind: stagefile.Apply}}},
 	} {
-		r := &Recorder{file: full, maxFileBytes: maxFileSize, header: []byte("{\"format\":\"" + Format + "\"}\n"), flushBuf: make([]Record, tt.failed)}
+		r := &Recorder{file: full, maxFileBytes: maxFileSize, header: []byte("{\"format\":\"" + stagefile.Format + "\"}\n"), flushBuf: make([]stagefile.Record, tt.failed)}
 		for i := range r.flushBuf {
-			r.flushBuf[i].Kind = Store
+			r.flushBuf[i].Kind = stagefile.Store
 		}
 		if !r.flush(0) || r.err == nil {
 			t.Fatal("a full disk did not fail, or ended the notes")
@@ -214,7 +216,7 @@ func TestRecorderContinuesAfterFailedWrite(t *testing.T) {
 		if err := errors.Join(file.Truncate(0), r.writeHeader()); err != nil {
 			t.Fatal(err)
 		}
-		r.flushBuf = []Record{{Kind: Apply}}
+		r.flushBuf = []stagefile.Record{{Kind: stagefile.Apply}}
 		if !r.flush(0) || r.err != nil {
 			t.Fatal(r.err)
 		}
@@ -230,7 +232,7 @@ func TestRecorderContinuesAfterFailedWrite(t *testing.T) {
 
 func TestNilRecorderIsNoOp(t *testing.T) {
 	var r *Recorder
-	r.Note(&Record{})
+	r.Note(&stagefile.Record{})
 	if keep, _ := r.Wants(1, 1); r.Now() != 0 || keep || r.Close() != nil {
 		t.Error("a nil recorder does something")
 	}

@@ -12,6 +12,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"brownout/kvserver/stages/stagefile"
 )
 
 // These constants configure stall detection. A watcher thread wakes on a periodic timer. If it runs later than a normal
@@ -121,30 +123,30 @@ func (r *Recorder) watchStalls() error {
 // classifyStall splits the delay between due and now into stall records (kind Still) by cause. runQueueWait is how long
 // the thread waited for a CPU. lastExpiry is when the timer last expired before the thread read it. cpuUsed is the CPU
 // time that the process used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
-func classifyStall(due, now, runQueueWait, lastExpiry, cpuUsed int64, gcPause func() int64) (out []Record) {
+func classifyStall(due, now, runQueueWait, lastExpiry, cpuUsed int64, gcPause func() int64) (out []stagefile.Record) {
 	add := func(code uint8, until int64) {
 		until = min(until, now)
 		if until-due >= minStallNS {
-			out = append(out, Record{
-				Kind: Still, Code: code, Peer: NoPeer,
-				T: [9]int64{StillFrom: due, StillUntil: until},
+			out = append(out, stagefile.Record{
+				Kind: stagefile.Still, Code: code, Peer: stagefile.NoPeer,
+				T: [9]int64{stagefile.StillFrom: due, stagefile.StillUntil: until},
 			})
 			due = until
 		}
 	}
-	add(NoCPU, due+runQueueWait)
+	add(stagefile.NoCPU, due+runQueueWait)
 	stopped := lastExpiry-due >= int64(fastPollInterval)
 	if stopped {
-		add(Stopped, lastExpiry)
+		add(stagefile.Stopped, lastExpiry)
 	}
 	if now-due >= minStallNS {
-		code := uint8(Busy)
+		code := uint8(stagefile.Busy)
 		switch left := now - due; {
 		case gcPause() >= left/2:
-			code = Collecting
+			code = stagefile.Collecting
 		case (stopped || left >= minStoppedStallNS) && cpuUsed < left/4:
 			// the process was stopped after the timer's last expiration
-			code = Stopped
+			code = stagefile.Stopped
 		}
 		add(code, now)
 	}

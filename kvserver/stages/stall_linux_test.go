@@ -13,25 +13,27 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
+
+	"brownout/kvserver/stages/stagefile"
 )
 
 func TestProcessStallIsAttributedToCPUWaitStopSignalOrGC(t *testing.T) {
 	const ms = int64(time.Millisecond)
-	stall := func(code uint8, from, until int64) Record {
-		return Record{Kind: Still, Code: code, Peer: NoPeer, T: [9]int64{StillFrom: from * ms, StillUntil: until * ms}}
+	stall := func(code uint8, from, until int64) stagefile.Record {
+		return stagefile.Record{Kind: stagefile.Still, Code: code, Peer: stagefile.NoPeer, T: [9]int64{stagefile.StillFrom: from * ms, stagefile.StillUntil: until * ms}}
 	}
 	for _, tt := range []struct {
 		name                                    string
 		now, noCPU, lastExpiry, used, collected int64 // all in ms; now and lastExpiry count from the due time of 100 ms
-		want                                    []Record
+		want                                    []stagefile.Record
 	}{
-		{"waiting for a CPU", 7, 7, 6, 0, 0, []Record{stall(NoCPU, 100, 107)}},
-		{"the process is stopped", 50, 0, 50, 0, 0, []Record{stall(Stopped, 100, 150)}},
-		{"a GC pause", 50, 0, 0, 0, 49, []Record{stall(Collecting, 100, 150)}},
-		{"stopped while returning from the kernel", 50, 0, 0, 2, 0, []Record{stall(Stopped, 100, 150)}},
-		{"briefly delayed by other goroutines", 5, 0, 0, 0, 0, []Record{stall(Busy, 100, 105)}},
-		{"long delay by other goroutines", 50, 0, 0, 49, 0, []Record{stall(Busy, 100, 150)}},
-		{"CPU wait, stop and GC pause in sequence", 60, 10, 40, 0, 15, []Record{stall(NoCPU, 100, 110), stall(Stopped, 110, 140), stall(Collecting, 140, 160)}},
+		{"waiting for a CPU", 7, 7, 6, 0, 0, []stagefile.Record{stall(stagefile.NoCPU, 100, 107)}},
+		{"the process is stopped", 50, 0, 50, 0, 0, []stagefile.Record{stall(stagefile.Stopped, 100, 150)}},
+		{"a GC pause", 50, 0, 0, 0, 49, []stagefile.Record{stall(stagefile.Collecting, 100, 150)}},
+		{"stopped while returning from the kernel", 50, 0, 0, 2, 0, []stagefile.Record{stall(stagefile.Stopped, 100, 150)}},
+		{"briefly delayed by other goroutines", 5, 0, 0, 0, 0, []stagefile.Record{stall(stagefile.Busy, 100, 105)}},
+		{"long delay by other goroutines", 50, 0, 0, 49, 0, []stagefile.Record{stall(stagefile.Busy, 100, 150)}},
+		{"CPU wait, stop and GC pause in sequence", 60, 10, 40, 0, 15, []stagefile.Record{stall(stagefile.NoCPU, 100, 110), stall(stagefile.Stopped, 110, 140), stall(stagefile.Collecting, 140, 160)}},
 	} {
 		got := classifyStall(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.lastExpiry)*ms, tt.used*ms,
 			func() int64 { return tt.collected * ms })
@@ -46,7 +48,7 @@ func TestProcessStallIsAttributedToCPUWaitStopSignalOrGC(t *testing.T) {
 func TestRecorderRecordsStallWhenProcessGetsSIGSTOP(t *testing.T) {
 	const file, length = "STAGES_TEST_FILE", time.Second
 	if path := os.Getenv(file); path != "" {
-		r, err := Open(path, Header{Node: "n1"})
+		r, err := Open(path, stagefile.Header{Node: "n1"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,12 +95,12 @@ func TestRecorderRecordsStallWhenProcessGetsSIGSTOP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var recs []Record
+	var recs []stagefile.Record
 	stopped := int64(0)
-	if err := Read(bytes.NewReader(b), func(_ *Header, r *Record) {
+	if err := stagefile.Read(bytes.NewReader(b), func(_ *stagefile.Header, r *stagefile.Record) {
 		recs = append(recs, *r)
-		if r.Kind == Still && r.Code == Stopped {
-			stopped += r.T[StillUntil] - r.T[StillFrom]
+		if r.Kind == stagefile.Still && r.Code == stagefile.Stopped {
+			stopped += r.T[stagefile.StillUntil] - r.T[stagefile.StillFrom]
 		}
 	}); err != nil {
 		t.Fatal(err)

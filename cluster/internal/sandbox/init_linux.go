@@ -199,15 +199,6 @@ func (in *initProcess) handle(req Request) (Response, error) {
 		in.stdout.flush()
 		in.stderr.flush()
 		return Response{}, nil
-	case VerbTrapStats:
-		if len(in.spec.TrappedOps) == 0 {
-			return Response{}, ErrNoSeccompFilter
-		}
-		own := map[faultfs.Op]faultfs.Own{}
-		for op, c := range in.trap.counts {
-			own[op] = c.Stats()
-		}
-		return Response{TrapStats: own}, nil
 	case VerbStartSidecar:
 		pid, notes, err := in.startCommand(req, fdStdout, fdStderr)
 		if err == nil {

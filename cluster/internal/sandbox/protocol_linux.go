@@ -60,7 +60,6 @@ const (
 	VerbDiskTallies  Verb = "tallies" // return the active fault rules, and what they did
 	VerbDiskHolds    Verb = "holds"   // return how long the latest file operations were delayed
 	VerbTrapRules    Verb = "trap"    // replace the fault rules for intercepted system calls
-	VerbTrapStats    Verb = "trapped" // return how many intercepted calls the fault rules affected
 	VerbFlushLogs    Verb = "flush"   // copy the target's pending output to its log files
 	VerbStartSidecar Verb = "beside"  // start another program outside the node's cgroup
 	VerbKillSidecar  Verb = "kill"    // kill a program that VerbStartSidecar started
@@ -150,10 +149,8 @@ type Response struct {
 	SlowfsFaults faultfs.Enforced `json:"slowfs_faults,omitzero"`
 	TrapFaults   faultfs.Enforced `json:"trap_faults,omitzero"`
 
-	// TrapStats is the result of VerbTrapStats: how many of the node's calls of each class the fault rules affected.
-	TrapStats map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
-	Loss      *faultfs.Loss              `json:"loss,omitempty"`
-	Result    *ExecResult                `json:"result,omitempty"`
+	Loss   *faultfs.Loss `json:"loss,omitempty"`
+	Result *ExecResult   `json:"result,omitempty"`
 	// Layer is set for VerbStart, and describes how a container's writable layer is stored.
 	Layer          rootLayer `json:"layer,omitzero"`
 	Exit           *ExitInfo `json:"exit,omitempty"` // notification that the target has exited

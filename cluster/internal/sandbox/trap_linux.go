@@ -29,9 +29,8 @@ type syscallTrap struct {
 	createdAt    time.Time
 	engine       atomic.Pointer[faultfs.Engine]
 	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
-	counts       map[faultfs.Op]*faultfs.StoreOpCounter
-	servesSyncfs bool // syncfs(2) and sync(2) go to the disk server instead of the kernel
-	servesFsync  bool // likewise fsync(2) and fdatasync(2); see [faultfs.Server.Fsync]
+	servesSyncfs bool                          // syncfs(2) and sync(2) go to the disk server instead of the kernel
+	servesFsync  bool                          // likewise fsync(2) and fdatasync(2); see [faultfs.Server.Fsync]
 	// seesFlaggedSyncs is set if the filter intercepts [seccomp.FlaggedSyncCalls].
 	seesFlaggedSyncs bool
 	// installErr is the reason why the seccomp filter could not be installed. It is set only if there are no classes.
@@ -45,7 +44,7 @@ func newSyscallTrap(s *Spec, disk *diskServer) *syscallTrap {
 	t := &syscallTrap{
 		classes: classes, disk: disk, createdAt: time.Now(),
 		servesSyncfs: onSlowFS || s.UseLoopDevice, servesFsync: s.ServesFsync,
-		opBySyscall: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.StoreOpCounter{},
+		opBySyscall: map[int]faultfs.Op{},
 	}
 	if len(classes) == 0 && !t.servesSyncfs {
 		return nil
@@ -58,9 +57,6 @@ func newSyscallTrap(s *Spec, disk *diskServer) *syscallTrap {
 		if t.serves(nr) {
 			t.opBySyscall[nr] = faultfs.Fsync
 		}
-	}
-	for _, op := range faultfs.Ops {
-		t.counts[op] = new(faultfs.StoreOpCounter)
 	}
 	traps := func(op faultfs.Op) bool { return slices.Contains(classes, op) || slices.Contains(classes, faultfs.All) }
 	t.seesFlaggedSyncs = traps(faultfs.Fsync) || (t.servesFsync && s.Pass)
@@ -216,8 +212,6 @@ func (t *syscallTrap) applyRules(l *seccomp.Listener, c seccomp.Call, op faultfs
 	d := decide(op, 0, begin.Sub(t.createdAt))
 	if call.Own {
 		receipt.Begin(call, d)
-		t.counts[op].Begin(call, d)
-		defer t.counts[op].End(d, d.Errno)
 	}
 	switch {
 	case d.Hang:

@@ -49,18 +49,6 @@ func (s Spans) TrimStart(d time.Duration) Spans {
 	return trimmed
 }
 
-// Intersect returns the intersection of two sets of spans.
-func (s Spans) Intersect(o Spans) (both Spans) {
-	for _, a := range s {
-		for _, b := range o {
-			if from, to := Latest(a.From, b.From), Earliest(a.To, b.To); to.After(from) {
-				both.Add(from, to)
-			}
-		}
-	}
-	return both
-}
-
 // Length returns the total length of the spans.
 func (s Spans) Length() (sum time.Duration) {
 	for _, w := range s {

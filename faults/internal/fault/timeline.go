@@ -61,11 +61,3 @@ func Latest(a, b time.Time) time.Time {
 	}
 	return b
 }
-
-// Earliest returns the earlier of two times.
-func Earliest(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
-}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/cpu"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
@@ -212,7 +213,7 @@ func (n *neighbour) attachToSwitch(ctx context.Context) (err error) {
 		taken[p.Index] = true
 	}
 	client, _ := n.b.Cluster.Index(cluster.ClientName)
-	for i := client + 1; i < cluster.MaxPorts; i++ {
+	for i := client + 1; i < network.MaxPorts; i++ {
 		if taken[i] {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"
@@ -17,7 +17,7 @@ import (
 // isTargetConn reports whether a socket belongs to the system under test or to one of its clients, and not to a probe.
 func isTargetConn(c linkConn) bool { return c.Mark != netns.ProbeMark && c.Mark != netns.DialMark }
 
-func flowOf(c linkConn) cluster.Flow { return cluster.Flow{Src: c.Local, Dst: c.Remote} }
+func flowOf(c linkConn) network.Flow { return network.Flow{Src: c.Local, Dst: c.Remote} }
 
 // connFilterOf is like [packetFilterOf] for a fault on TCP connections, for which only the ports matter.
 func connFilterOf(d fault.Dose) (wire.Filter, error) {

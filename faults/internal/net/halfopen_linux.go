@@ -8,16 +8,16 @@ import (
 	"sync"
 	"time"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
 )
 
-func (b *Bench) probeSwitch(ctx context.Context) error { return cluster.ProbeSwitch(ctx) }
+func (b *Bench) probeSwitch(ctx context.Context) error { return network.ProbeSwitch(ctx) }
 
 // A portFlow is a flow together with the switch port at which its packets enter.
 type portFlow struct {
 	port int
-	cluster.Flow
+	network.Flow
 }
 
 // injectHalfOpen makes the virtual switch drop the packets of the connections that are currently established. Each flow
@@ -52,17 +52,17 @@ func (b *Bench) dropFlows(ctx context.Context, flows []portFlow) (fault.Injectio
 }
 
 // flowDirections returns the flow f on a link, and its reverse unless the fault is one_way.
-func (b *Bench) flowDirections(l fault.Link, f cluster.Flow, d fault.Dose) []portFlow {
+func (b *Bench) flowDirections(l fault.Link, f network.Flow, d fault.Dose) []portFlow {
 	src, dst, _ := b.switchPorts(l) // watchSelectedConns has already validated the link
 	if d.Bool("one_way") {
 		return []portFlow{{src, f}}
 	}
-	return []portFlow{{src, f}, {dst, cluster.Flow{Src: f.Dst, Dst: f.Src}}}
+	return []portFlow{{src, f}, {dst, network.Flow{Src: f.Dst, Dst: f.Src}}}
 }
 
 // synFlows returns the flows that match the SYN packets on a link from or to the given ports, or on any port if there
 // are none.
-func (b *Bench) synFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
+func (b *Bench) synFlows(l fault.Link, ports []uint16) (flows []network.Flow) {
 	if len(ports) == 0 {
 		ports = []uint16{0}
 	}
@@ -80,8 +80,8 @@ func (b *Bench) synFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 			}
 			for _, port := range ports {
 				flows = append(flows,
-					cluster.Flow{Src: netip.AddrPortFrom(mine, port), Dst: netip.AddrPortFrom(peer, 0)},
-					cluster.Flow{Src: netip.AddrPortFrom(mine, 0), Dst: netip.AddrPortFrom(peer, port)})
+					network.Flow{Src: netip.AddrPortFrom(mine, port), Dst: netip.AddrPortFrom(peer, 0)},
+					network.Flow{Src: netip.AddrPortFrom(mine, 0), Dst: netip.AddrPortFrom(peer, port)})
 			}
 		}
 	}

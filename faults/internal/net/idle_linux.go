@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
 )
 
@@ -55,7 +55,7 @@ type idleConnDropper struct {
 	watcher    *tcpWatcher
 	params     fault.Dose
 	sendReset  bool
-	blackholes map[cluster.Flow]blackhole
+	blackholes map[network.Flow]blackhole
 }
 
 // A blackhole is the injection that drops the packets of one connection, with that connection's socket cookie.
@@ -69,7 +69,7 @@ func (b *Bench) injectIdle(ctx context.Context, site fault.Site, d fault.Dose, r
 	if err != nil {
 		return nil, err
 	}
-	x := &idleConnDropper{b, watch, d, reset, map[cluster.Flow]blackhole{}}
+	x := &idleConnDropper{b, watch, d, reset, map[network.Flow]blackhole{}}
 	return startLoopInjection(ctx, x.heal, x.run), nil
 }
 
@@ -124,7 +124,7 @@ func (d *idleConnDropper) drop(ctx context.Context, c linkConn) error {
 		}
 		d.blackholes[flowOf(c)] = blackhole{hole, c.Cookie}
 	}
-	if _, counted := d.blackholes[cluster.Flow{Src: c.Remote, Dst: c.Local}]; !counted && isTargetConn(c) {
+	if _, counted := d.blackholes[network.Flow{Src: c.Remote, Dst: c.Local}]; !counted && isTargetConn(c) {
 		d.bench.connDrops.add(connDropKey{l, d.watcher.filter, d.params.Duration("idle")})
 	}
 	return nil

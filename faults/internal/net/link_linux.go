@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
 	"brownout/internal/wire"
@@ -22,13 +23,13 @@ type linkProvider struct {
 
 // emulatorProviderFor returns a constructor of providers that apply an impairment with the userspace link emulator.
 func emulatorProviderFor(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &linkProvider{b, cluster.ProbeWire, true, impairment} }
+	return func(b *Bench) fault.Provider { return &linkProvider{b, network.ProbeWire, true, impairment} }
 }
 
 // newPartitionProvider returns a provider that uses the virtual switch's own BPF program, which drops packets at the
 // sender's port. It needs no helper process whose failure could let packets through.
 func newPartitionProvider(b *Bench) fault.Provider {
-	return &linkProvider{b, cluster.ProbeSwitch, false, dropImpairment}
+	return &linkProvider{b, network.ProbeSwitch, false, dropImpairment}
 }
 
 func (p *linkProvider) Probe(ctx context.Context) error {
@@ -142,7 +143,7 @@ func netemProviderFor(impairment func(fault.Dose) (wire.Impairment, error)) func
 }
 
 func (p *netemProvider) Probe(ctx context.Context) error {
-	_, err := cluster.ProbeNetem(ctx)
+	_, err := network.ProbeNetem(ctx)
 	return err
 }
 
@@ -154,7 +155,7 @@ func (p *netemProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 	return p.bench.netemFaults.Inject(ctx, site.Links, d, func(d fault.Dose) (wire.Impairment, error) {
 		imp, err := withFilter(p.impairment)(d)
 		if err == nil {
-			err = cluster.Emulable(imp)
+			err = network.Emulable(imp)
 		}
 		return imp, err
 	})

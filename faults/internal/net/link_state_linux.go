@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
 	"brownout/internal/sys/bpf"
 	"brownout/internal/wire"
@@ -35,7 +35,7 @@ func (b *Bench) readLink(
 		s.enforced, err = b.Cluster.Switch().Enforced(context.WithoutCancel(ctx), from, to, filter)
 		s.counters = b.counters(l)
 	})
-	s.mismatch = cluster.Tampered(err)
+	s.mismatch = network.Tampered(err)
 	if s.mismatch != "" {
 		return s, nil
 	}

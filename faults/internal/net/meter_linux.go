@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
 	"brownout/internal/wire"
 )
@@ -117,7 +117,7 @@ func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 		if err != nil {
 			return ""
 		}
-		if why := cluster.Tampered(m.b.Cluster.Switch().Intact(ctx, from, to)); why != "" {
+		if why := network.Tampered(m.b.Cluster.Switch().Intact(ctx, from, to)); why != "" {
 			return why // the next call checks the same link again
 		}
 		m.nextLinkToCheck++

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
 	"brownout/internal/sys/beat"
 	"brownout/internal/sys/stamp"
@@ -269,5 +269,5 @@ func (p Places) addrs(name string) []netip.Addr {
 	if !ok {
 		return nil
 	}
-	return []netip.Addr{cmp.Or(at.IP4, cluster.IP4(at.Index)), cluster.IP6(at.Index)}
+	return []netip.Addr{cmp.Or(at.IP4, network.IP4(at.Index)), network.IP6(at.Index)}
 }

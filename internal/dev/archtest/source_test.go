@@ -188,7 +188,7 @@ func TestLintDetectsEachForbiddenConstruct(t *testing.T) {
 		{"a sleep", "a.go", "package a\nimport \"time\"\nfunc f() { time.Sleep(1) }", "time.Sleep"},
 		{"a Sleep that is not from package time", "a.go", "package a\nvar time struct{ Sleep func() }\nfunc f() { time.Sleep() }", ""},
 		{"testing in product code", "a.go", "package a\nimport \"testing\"\nvar t testing.TB", "imports testing"},
-		{"testing in a conformance suite", "faults/faultstest/a.go", "package a\nimport \"testing\"\nvar t testing.TB", ""},
+		{"testing in a conformance suite", "faults/internal/faultstest/a.go", "package a\nimport \"testing\"\nvar t testing.TB", ""},
 		{"kernel import in a portable file", "a.go", "package a\nimport \"golang.org/x/sys/unix\"\nvar x = unix.EINVAL", "end in _linux.go"},
 		{"kernel import in a Linux file", "a_linux.go", "package a\nimport \"golang.org/x/sys/unix\"\nvar x = unix.EINVAL", ""},
 		{"an error message that starts with failed to", "a.go", "package a\nvar x = \"failed to open\"", "path of verbs"},

@@ -16,14 +16,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/cluster"
 	"brownout/internal/sys/netns"
 )
 
 // A network is one switch with a network namespace for each node, and one for the clients. The compared systems share
 // the node namespaces, and use different ports.
 type network struct {
-	sw     *cluster.Switch
+	sw     *network.Switch
 	nodes  []*os.File
 	addrs  []netip.Addr
 	client *os.File
@@ -38,7 +37,7 @@ func newNetwork(ctx context.Context, nodes int) (n *network, err error) {
 			err = errors.Join(err, n.close())
 		}
 	}()
-	if n.sw, err = cluster.NewSwitch(ctx, cluster.SwitchConfig{}); err != nil {
+	if n.sw, err = network.NewSwitch(ctx, network.SwitchConfig{}); err != nil {
 		return n, err
 	}
 	for i := range nodes + 1 {
@@ -52,7 +51,7 @@ func newNetwork(ctx context.Context, nodes int) (n *network, err error) {
 			name = "clients"
 		} else {
 			n.nodes = append(n.nodes, ns)
-			n.addrs = append(n.addrs, cluster.IP4(i))
+			n.addrs = append(n.addrs, network.IP4(i))
 		}
 		if _, err := n.sw.Plug(ctx, i, name, ns); err != nil {
 			return n, err

@@ -9,14 +9,14 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/internal/plan"
 )
 
 // assignInstances gives each node its container name, its static addresses, and an address in every other IPv4 subnet
 // that its networks declare. Those addresses are needed because access rules and bind addresses refer to the subnets.
 func (p *project) assignInstances() {
-	taken := map[netip.Addr]string{cluster.IP4(0): "brownout's clients"}
+	taken := map[netip.Addr]string{network.IP4(0): "brownout's clients"}
 	for _, s := range p.services {
 		s.container.Instances = make([]plan.Instance, s.nodeCount)
 		for _, name := range slices.Sorted(maps.Keys(s.Networks)) {
@@ -35,7 +35,7 @@ func (p *project) assignInstances() {
 				node.Name = fmt.Sprintf("%s-%s-%d", p.Name, s.Name, k+1)
 			}
 			p.assignDynamicAddresses(s, node, taken)
-			defaultIP := cluster.IP4(port)
+			defaultIP := network.IP4(port)
 			if node.IP4().IsValid() {
 				continue
 			}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/internal/plan"
 	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
@@ -133,7 +134,7 @@ func (s *Server) Command(n *cluster.Node) cluster.Command {
 	path, config := s.Start(n)
 	clients := httpURL(n.IP4(), clientPort)
 	listen := clients
-	if cluster.HasIP6() {
+	if network.HasIP6() {
 		listen += "," + httpURL(n.IP6(), clientPort)
 	}
 	if n.Access().HasTLS() {

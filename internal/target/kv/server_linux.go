@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/target/inside"
@@ -111,8 +112,8 @@ func (server *Server) validate() error {
 
 // exampleConfig returns the configuration of the node in a single-node cluster with a cache.
 func (server *Server) exampleConfig() ([]byte, error) {
-	return server.configJSON([]peer{{name: "n1", host: cluster.IP4(0).String(), addr: cluster.IP4(0)}}, 0,
-		cluster.IP4(2))
+	return server.configJSON([]peer{{name: "n1", host: network.IP4(0).String(), addr: network.IP4(0)}}, 0,
+		network.IP4(2))
 }
 
 // A peer holds the properties of a node that kvserver's configuration needs.
@@ -130,7 +131,7 @@ func peerOf(n *cluster.Node) peer {
 		name: n.Name(), host: n.Host(), addr: n.IP4(), joinsRunningCluster: !n.Founder(),
 		dedicatedCPUs: n.OwnCPUs(),
 	}
-	if cluster.HasIP6() {
+	if network.HasIP6() {
 		p.ip6 = n.IP6()
 	}
 	return p

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/internal/plan"
 	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
@@ -92,7 +93,7 @@ func (s *Server) Command(n *cluster.Node) cluster.Command {
 // configFileContents returns the contents of a node's configuration file.
 func (s *Server) configFileContents(n *cluster.Node, config map[string]string) []byte {
 	anyAddr := "0.0.0.0"
-	if cluster.HasIP6() {
+	if network.HasIP6() {
 		anyAddr = "::" // This address accepts IPv4 connections too.
 	}
 	at := func(port int) string { return strconv.Quote(net.JoinHostPort(anyAddr, strconv.Itoa(port))) }

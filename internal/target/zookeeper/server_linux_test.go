@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"brownout/cluster"
+	"brownout/cluster/network"
 	"brownout/internal/dev/needs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -47,7 +48,7 @@ func TestSettingsAppearInJVMFlagsAndConfigFile(t *testing.T) {
 		}
 	}
 	config := string(c.Files[configFile])
-	for _, want := range []string{"tickTime=100\n", "initLimit=100\n", "\nserver.3=" + cluster.IP4(2).String() + ":2888:3888\n", "\nsyncLimit=7\n"} {
+	for _, want := range []string{"tickTime=100\n", "initLimit=100\n", "\nserver.3=" + network.IP4(2).String() + ":2888:3888\n", "\nsyncLimit=7\n"} {
 		if !strings.Contains(config, want) {
 			t.Errorf("no %q in %s", want, config)
 		}

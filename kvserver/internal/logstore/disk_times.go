@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // DiskTimes holds the write and fsync times of one StoreLogs call. Segment rotation runs in another goroutine and may
@@ -24,13 +25,13 @@ func (d *DiskTimes) Reset() {
 }
 
 // Note copies the write and fsync times into the trace record rec, as timestamps of r.
-func (d *DiskTimes) Note(rec *stages.Record, r *stages.Recorder) {
+func (d *DiskTimes) Note(rec *stagefile.Record, r *stages.Recorder) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, at := range [...]struct {
 		stage int
 		t     time.Time
-	}{{stages.StoreCoded, d.writeStart}, {stages.StoreWritten, d.syncStart}, {stages.StoreSynced, d.syncEnd}} {
+	}{{stagefile.StoreCoded, d.writeStart}, {stagefile.StoreWritten, d.syncStart}, {stagefile.StoreSynced, d.syncEnd}} {
 		if !at.t.IsZero() {
 			rec.T[at.stage] = r.At(at.t)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // serve accepts connections from peers until the Mux is closed.
@@ -257,16 +257,16 @@ func (in *inboundConn) traceReceive(q queuedAppend) {
 	if len(entries) == 0 {
 		return
 	}
-	in.mux.recorder.Note(&stages.Record{
-		Kind:  stages.Receive,
+	in.mux.recorder.Note(&stagefile.Record{
+		Kind:  stagefile.Receive,
 		Group: q.frame.group,
 		Peer:  in.mux.memberIndex(raft.ServerAddress(q.request.Addr)),
 		A:     entries[0].Index,
 		B:     entries[len(entries)-1].Index,
 		T: [9]int64{
-			stages.ReceiveBegun:    q.readStartedAt,
-			stages.ReceiveDecoded:  q.decodedAt,
-			stages.ReceiveAnswered: in.mux.recorder.Now(),
+			stagefile.ReceiveBegun:    q.readStartedAt,
+			stagefile.ReceiveDecoded:  q.decodedAt,
+			stagefile.ReceiveAnswered: in.mux.recorder.Now(),
 		},
 	})
 }

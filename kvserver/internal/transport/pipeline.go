@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // This file replicates entries in parallel with the leader's own disk write.
@@ -66,8 +66,8 @@ type appendFuture struct {
 	pipeline   *pipeline
 	req        *raft.AppendEntriesRequest
 	resp       raft.AppendEntriesResponse
-	trace      stages.Record // the request's trace record; zero if the request has no entries
-	size       int           // of the request's entries, in bytes
+	trace      stagefile.Record // the request's trace record; zero if the request has no entries
+	size       int              // of the request's entries, in bytes
 	finished   bool
 	err        error
 	finishedCh chan struct{}
@@ -196,7 +196,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
 		p.fail(err)
 		return nil, err
 	}
-	f.trace.T[stages.SendDone] = p.group.recorder.Now()
+	f.trace.T[stagefile.SendDone] = p.group.recorder.Now()
 	p.inflight++
 	p.inflightBytes += f.size
 	return f, nil
@@ -212,7 +212,7 @@ func (f *appendFuture) finish(err error) {
 	if err != nil {
 		p.fail(err)
 	} else if f.trace.Kind != 0 {
-		f.trace.T[stages.SendAcked] = p.group.recorder.Now()
+		f.trace.T[stagefile.SendAcked] = p.group.recorder.Now()
 		p.group.recorder.Note(&f.trace)
 	}
 	close(f.finishedCh)

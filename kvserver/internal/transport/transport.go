@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"brownout/kvserver/stages"
+	"brownout/kvserver/stages/stagefile"
 )
 
 // A Mux multiplexes a node's Raft groups over shared connections to its peers. See [peerLink] for outbound messages,
@@ -185,13 +186,13 @@ func hostPort(addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(host)
 }
 
-// memberIndex returns a node's index in the trace file's list of members, or stages.NoPeer for a node that was added
+// memberIndex returns a node's index in the trace file's list of members, or stagefile.NoPeer for a node that was added
 // later.
 func (l *Mux) memberIndex(addr raft.ServerAddress) uint8 {
 	if i, ok := l.memberIndexes[string(hostPort(addr))]; ok {
 		return i
 	}
-	return stages.NoPeer
+	return stagefile.NoPeer
 }
 
 func (l *Mux) linkTo(addr raft.ServerAddress) *peerLink {
@@ -247,19 +248,19 @@ func (g *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	err := client.call(g.shard, kindAppend, req, resp)
 	if err == nil {
 		// peerClient.call does not report when the request was written, so the write counts as network time.
-		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
-		rec.T[stages.SendAcked] = g.recorder.Now()
+		rec.T[stagefile.SendDone] = rec.T[stagefile.SendBegun]
+		rec.T[stagefile.SendAcked] = g.recorder.Now()
 		g.recorder.Note(&rec)
 	}
 	return err
 }
 
 // newSendRecord starts the trace record for sending the entries of req to a peer.
-func (g *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stages.Record {
-	return stages.Record{
-		Kind: stages.Send, Group: g.shard, Peer: g.memberIndex(raft.ServerAddress(addr)),
+func (g *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stagefile.Record {
+	return stagefile.Record{
+		Kind: stagefile.Send, Group: g.shard, Peer: g.memberIndex(raft.ServerAddress(addr)),
 		A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
-		T: [9]int64{stages.SendBegun: g.recorder.Now()},
+		T: [9]int64{stagefile.SendBegun: g.recorder.Now()},
 	}
 }
 

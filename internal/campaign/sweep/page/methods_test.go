@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/target"
-	"brownout/scenarios"
 )
 
 // methodsOfStoredJob stores the plan and the trials of a job, and returns the methods paragraph for them.
@@ -22,7 +22,7 @@ func methodsOfStoredJob(t *testing.T, d *sweep.Design, job sweep.Job) string {
 	stored, err := json.Marshal(job.Trials)
 	if err := errors.Join(err, os.MkdirAll(runDir, 0o755),
 		os.WriteFile(filepath.Join(runDir, sweep.TrialsFile), stored, 0o644),
-		os.WriteFile(filepath.Join(runDir, run.PlanFile), scenarios.Encode(job.Plan), 0o644)); err != nil {
+		os.WriteFile(filepath.Join(runDir, run.PlanFile), plan.Encode(job.Plan), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	manifest, err := json.Marshal(run.Manifest{
