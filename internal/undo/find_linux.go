@@ -3,7 +3,6 @@ package undo
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -17,9 +16,8 @@ import (
 	"brownout/internal/sys/dm"
 	"brownout/internal/sys/helpers"
 	"brownout/internal/sys/lsm"
+	"brownout/internal/sys/mount"
 )
-
-var nativeEndian = binary.NativeEndian
 
 // FindLeftovers returns the resources that dead runs have left on the host, in the order in which they must be
 // reverted. It needs no journal: it looks for orphaned helper processes, and for cgroups, AppArmor namespaces, mounts,
@@ -94,9 +92,10 @@ func FindLeftovers(ctx context.Context, all bool) ([]Record, error) {
 			found = append(found, Record{Kind: KindCgroup, Name: name})
 		}
 	}
-	for _, m := range slices.Backward(readMounts()) { // unmount the innermost mounts first
-		if m.wasCreatedByBrownout() {
-			found = append(found, Record{Kind: KindMount, Name: m.mountPoint})
+	mounts, _ := mount.ReadTable("self")        // without a table, the other leftovers can still be removed
+	for _, m := range slices.Backward(mounts) { // unmount the innermost mounts first
+		if wasCreatedByBrownout(m) {
+			found = append(found, Record{Kind: KindMount, Name: m.Mountpoint})
 		}
 	}
 	loops, _ := filepath.Glob("/sys/block/loop*")
@@ -187,37 +186,4 @@ func helperProcessRecord(pid int) (Record, bool) {
 		return Record{Kind: KindProcess, Name: strconv.Itoa(pid), Born: born, Run: run}, ok
 	}
 	return Record{}, false
-}
-
-// A mountInfo holds the mount point, file system type and source from one line of /proc/self/mountinfo.
-type mountInfo struct{ mountPoint, fstype, source string }
-
-func readMounts() []mountInfo {
-	b, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return nil
-	}
-	var ms []mountInfo
-	for line := range strings.Lines(string(b)) {
-		if m, ok := parseMount(line); ok {
-			ms = append(ms, m)
-		}
-	}
-	return ms
-}
-
-// parseMount parses one line in the format of proc_pid_mountinfo(5), where a single hyphen ends a variable number of
-// optional fields.
-func parseMount(line string) (mountInfo, bool) {
-	f := strings.Fields(line)
-	i := slices.Index(f, "-")
-	if i < 6 || len(f) < i+3 {
-		return mountInfo{}, false
-	}
-	return mountInfo{mountPoint: unescapeMountField(f[4]), fstype: f[i+1], source: unescapeMountField(f[i+2])}, true
-}
-
-// unescapeMountField undoes the octal escapes of space, tab, newline and backslash.
-func unescapeMountField(s string) string {
-	return strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(s)
 }

@@ -18,7 +18,9 @@ import (
 
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/dm"
+	"brownout/internal/sys/link"
 	"brownout/internal/sys/lsm"
+	"brownout/internal/sys/mount"
 	"brownout/internal/sys/proc"
 )
 
@@ -131,19 +133,23 @@ func revertProcess(name string, wantStartTime uint64) error {
 }
 
 // wasCreatedByBrownout reports whether brownout created the mount.
-func (m mountInfo) wasCreatedByBrownout() bool {
-	return strings.HasPrefix(m.source, NamePrefix) || m.fstype == "fuse.slowfs"
+func wasCreatedByBrownout(m *mount.Entry) bool {
+	return strings.HasPrefix(m.Source, NamePrefix) || m.FSType == "fuse.slowfs"
 }
 
 func revertMount(point string) error {
-	mounts := readMounts()
+	mounts, err := mount.ReadTable("self")
+	if err != nil {
+		return err
+	}
+
 	slices.Reverse(mounts) // search from the end, because an unmount removes the last of several mounts at one point
-	i := slices.IndexFunc(mounts, func(m mountInfo) bool { return m.mountPoint == point })
+	i := slices.IndexFunc(mounts, func(m *mount.Entry) bool { return m.Mountpoint == point })
 	if i < 0 {
 		return os.ErrNotExist
 	}
-	if m := mounts[i]; !m.wasCreatedByBrownout() {
-		return fmt.Errorf("%s is a mount of %s (%s), which brownout did not create", point, m.source, m.fstype)
+	if m := mounts[i]; !wasCreatedByBrownout(m) {
+		return fmt.Errorf("%s is a mount of %s (%s), which brownout did not create", point, m.Source, m.FSType)
 	}
 	return unix.Unmount(point, unix.MNT_DETACH)
 }
@@ -210,35 +216,5 @@ func revertLink(name string) error {
 	if err != nil {
 		return os.ErrNotExist
 	}
-	return deleteLink(i.Index)
-}
-
-// deleteLink deletes a network interface with a single rtnetlink(7) request.
-func deleteLink(index int) error {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
-	if err != nil {
-		return fmt.Errorf("delete link: %w", err)
-	}
-	defer unix.Close(fd)
-	msg := make([]byte, unix.SizeofNlMsghdr+unix.SizeofIfInfomsg)
-	le := nativeEndian
-	le.PutUint32(msg[0:], uint32(len(msg)))
-	le.PutUint16(msg[4:], unix.RTM_DELLINK)
-	le.PutUint16(msg[6:], unix.NLM_F_REQUEST|unix.NLM_F_ACK)
-	le.PutUint32(msg[unix.SizeofNlMsghdr+4:], uint32(index))
-	if err := unix.Sendto(fd, msg, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
-		return fmt.Errorf("delete link: %w", err)
-	}
-	answer := make([]byte, 4096)
-	n, _, err := unix.Recvfrom(fd, answer, 0)
-	if err != nil {
-		return fmt.Errorf("delete link: %w", err)
-	}
-	if n < unix.SizeofNlMsghdr+4 || le.Uint16(answer[4:]) != unix.NLMSG_ERROR {
-		return errors.New("delete link: unexpected reply")
-	}
-	if errno := -int32(le.Uint32(answer[unix.SizeofNlMsghdr:])); errno != 0 {
-		return fmt.Errorf("delete link: %w", syscall.Errno(errno))
-	}
-	return nil
+	return link.Delete(i.Index)
 }

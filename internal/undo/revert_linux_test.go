@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -279,34 +278,4 @@ func TestRevertUnmountsOnlyMountsThatBrownoutCreated(t *testing.T) {
 	if want := "found true false <nil>\nrevert <nil> true\nleft 1 <nil>\n"; err != nil || string(out) != want {
 		t.Errorf("inside: %s(%v)\nwant %s", out, err, want)
 	}
-}
-
-func TestParseMountinfoLine(t *testing.T) {
-	for _, tt := range []struct {
-		name, line string
-		want       mountInfo
-		ok         bool
-	}{
-		{"no optional fields", "36 35 98:0 /mnt1 /mnt2 rw,noatime - ext3 /dev/root rw", mountInfo{"/mnt2", "ext3", "/dev/root"}, true},
-		{"several optional fields", "36 35 98:0 / /a rw shared:1 master:2 - fuse.slowfs slowfs rw", mountInfo{"/a", "fuse.slowfs", "slowfs"}, true},
-		{"spaces are escaped", `36 35 98:0 / /a\040b\134c rw - tmpfs bo-x rw`, mountInfo{`/a b\c`, "tmpfs", "bo-x"}, true},
-		{"missing separator", "36 35 98:0 / /a rw shared:1", mountInfo{}, false},
-		{"truncated line", "36 35 98:0 / /a rw - ext4", mountInfo{}, false},
-		{"nothing", "", mountInfo{}, false},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			if got, ok := parseMount(tt.line); ok != tt.ok || got != tt.want {
-				t.Errorf("parseMount(%q) = %+v, %v; want %+v, %v", tt.line, got, ok, tt.want, tt.ok)
-			}
-		})
-	}
-}
-
-func FuzzParseMount(f *testing.F) {
-	f.Add("36 35 98:0 / /a rw shared:1 master:2 - fuse.slowfs slowfs rw")
-	f.Fuzz(func(t *testing.T, line string) {
-		if m, ok := parseMount(line); ok && !strings.Contains(line, m.fstype) {
-			t.Errorf("parseMount(%q) = %+v", line, m)
-		}
-	})
 }

@@ -3,11 +3,12 @@ package disk
 import (
 	"context"
 	"fmt"
-	"os"
+	"strconv"
 	"strings"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/sys/mount"
 	"brownout/internal/sys/proc"
 )
 
@@ -48,12 +49,12 @@ func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 			return fmt.Sprintf("process %d, which serves %s's disk, is stopped", n.InitPid(), n.Name())
 		}
 		remounts := n.Remounts()
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", n.InitPid()))
+		table, err := mount.ReadTable(strconv.Itoa(n.InitPid()))
 		// skip the node while a power loss is remounting its disk
 		if err != nil || remounts%2 == 1 || remounts != n.Remounts() {
 			continue
 		}
-		top, below := findMountsAt("/data", string(b))
+		top, below := findMountsAt("/data", table)
 		if below != "" { // a mount inside the data directory may predate the fault, but the fault cannot reach it
 			return fmt.Sprintf("part of %s's data is on another mount: %s", n.Name(), below)
 		}
@@ -77,22 +78,17 @@ func (m *mountMeter) Fires() {
 	}
 }
 
-// findMountsAt parses the contents of /proc/PID/mountinfo. top is the type and device of the last mount at dir, which
-// hides the earlier ones. below describes the last mount in a subdirectory of dir, or is "" if there is none.
-func findMountsAt(dir, mountinfo string) (top, below string) {
+// findMountsAt searches a mount table. top is the type and device of the last mount at dir, which hides the earlier
+// ones. below describes the last mount in a subdirectory of dir, or is "" if there is none.
+func findMountsAt(dir string, table []*mount.Entry) (top, below string) {
 	top = "no mount"
-	for line := range strings.Lines(mountinfo) {
-		f, rest, ok := strings.Cut(line, " - ")
-		fields := strings.Fields(f)
-		if !ok || len(fields) < 5 {
-			continue
-		}
-		kind, _, _ := strings.Cut(rest, " ")
-		switch at := fields[4]; {
-		case at == dir:
-			top = kind + " " + fields[2]
-		case strings.HasPrefix(at, dir+"/"):
-			below = fmt.Sprintf("%s %s at %s", kind, fields[2], at)
+	for _, m := range table {
+		device := fmt.Sprintf("%s %d:%d", m.FSType, m.Major, m.Minor)
+		switch {
+		case m.Mountpoint == dir:
+			top = device
+		case strings.HasPrefix(m.Mountpoint, dir+"/"):
+			below = device + " at " + m.Mountpoint
 		}
 	}
 	return top, below

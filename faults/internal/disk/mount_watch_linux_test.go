@@ -1,6 +1,11 @@
 package disk
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/sys/mount"
+)
 
 func TestFindMountsAtReturnsTheLastMountOfADirectory(t *testing.T) {
 	const (
@@ -16,7 +21,11 @@ func TestFindMountsAtReturnsTheLastMountOfADirectory(t *testing.T) {
 		{root + near, "no mount", ""},
 		{root + slow + part, "fuse.slowfs 0:50", "ext4 254:0 at /data/wal"},
 	} {
-		if top, below := findMountsAt("/data", tt.info); top != tt.top || below != tt.below {
+		table, err := mount.ParseTable(strings.NewReader(tt.info))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if top, below := findMountsAt("/data", table); top != tt.top || below != tt.below {
 			t.Errorf("mountedAt(%q) = %q, %q; want %q, %q", tt.info, top, below, tt.top, tt.below)
 		}
 	}

@@ -131,6 +131,8 @@ var dependencyOwners = []struct {
 	{"github.com/anishathalye/porcupine", splitPaths("checker"), "one package decides linearizability"},
 	{"github.com/vishvananda/netlink", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
 	{"github.com/vishvananda/netns", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/moby/sys/mountinfo", splitPaths("internal/sys/mount"), "one package reads mount tables"},
+	{"github.com/google/pprof", splitPaths("internal/report/export"), "one export writes profiles"},
 	{"github.com/miekg/dns", splitPaths("internal/sys/nameserver"), "one package speaks DNS"},
 	{"github.com/cilium/ebpf", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
 	{"github.com/containerd/cgroups", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},

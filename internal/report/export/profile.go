@@ -2,8 +2,6 @@ package export
 
 import (
 	"cmp"
-	"compress/gzip"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/google/pprof/profile"
 
 	"brownout/internal/escape"
 	"brownout/internal/run"
@@ -74,19 +74,6 @@ func writeFoldedStacks(w io.Writer, r Run, _ string) (int, error) {
 	return len(keys), err
 }
 
-// Field numbers of pprof's profile.proto.
-const (
-	profileSampleType  = 1
-	profileSample      = 2
-	profileMapping     = 3
-	profileLocation    = 4
-	profileFunction    = 5
-	profileString      = 6
-	profileTime        = 9
-	profileDuration    = 10
-	profileDefaultType = 14
-)
-
 // writePprofProfile writes a profile with the sample types cpu, off_cpu and goroutine_wait, and the labels node,
 // phase and kind.
 func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
@@ -94,84 +81,54 @@ func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	p := pprofBuilder{strings: map[string]uint64{}, functions: map[string]uint64{}}
-	p.stringIndex("") // The string table must start with the empty string.
+
+	// The mapping has its functions, so pprof does not look for a binary.
+	mapping := &profile.Mapping{ID: 1, File: r.Result.Target.Kind, HasFunctions: true}
+	p := &profile.Profile{Mapping: []*profile.Mapping{mapping}, DefaultSampleType: "cpu"}
 	for _, name := range []string{"cpu", "off_cpu", "goroutine_wait"} {
-		p.add(profileSampleType, protoMessage{}.withVarint(1, p.stringIndex(name)).withVarint(2,
-			p.stringIndex("nanoseconds")))
+		p.SampleType = append(p.SampleType, &profile.ValueType{Type: name, Unit: "nanoseconds"})
 	}
-	// Mark the mapping as symbolized (has_functions), so that pprof does not look for a binary.
-	p.add(profileMapping, protoMessage{}.withVarint(1, 1).withVarint(5,
-		p.stringIndex(r.Result.Target.Kind)).withVarint(7, 1))
-	for _, k := range keys {
-		var sample protoMessage
-		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
-			sample = sample.withVarint(1, p.locationID(name))
-		}
-		for _, state := range []string{onCPU, offCPU, goroutineWait} {
-			ns := int64(0)
-			if state == k.state {
-				ns = sums[k]
-			}
-			sample = sample.withVarint(2, uint64(ns))
-		}
-		kind := run.StackKind(k.frames, k.state == onCPU)
-		for _, label := range [][2]string{{"node", k.node}, {"phase", k.phase}, {"kind", kind}} {
-			sample = sample.withBytes(3, protoMessage{}.withVarint(1, p.stringIndex(label[0])).withVarint(2,
-				p.stringIndex(label[1])))
-		}
-		p.add(profileSample, sample)
-	}
-	cpu := p.stringIndex("cpu")
-	p.protoMessage = p.withVarint(profileDefaultType, cpu)
 	if started, err := wallClockStart(r.Files); err == nil {
-		p.protoMessage = p.withVarint(profileTime, uint64(started.UnixNano()))
+		p.TimeNanos = started.UnixNano()
 	}
 	if phases := r.Result.Phases; len(phases) > 0 {
-		p.protoMessage = p.withVarint(profileDuration, uint64(phases[len(phases)-1].End))
+		p.DurationNanos = phases[len(phases)-1].End
 	}
-	zipped := gzip.NewWriter(w)
-	_, err = zipped.Write(p.protoMessage)
-	return len(keys), errors.Join(err, zipped.Close())
-}
 
-// A pprofBuilder builds pprof's Profile message. It adds each string and function when it is first used.
-type pprofBuilder struct {
-	protoMessage
-	strings, functions map[string]uint64
-}
-
-func (p *pprofBuilder) add(field uint64, m protoMessage) { p.protoMessage = p.withBytes(field, m) }
-
-// stringIndex returns the index of s in the profile's string table, and adds s if necessary.
-func (p *pprofBuilder) stringIndex(s string) uint64 {
-	if _, ok := p.strings[s]; !ok {
-		p.strings[s] = uint64(len(p.strings))
-		p.add(profileString, protoMessage(escape.SingleLine(s)))
+	locations := map[string]*profile.Location{}
+	for _, k := range keys {
+		sample := newPprofSample(k, sums[k])
+		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
+			if locations[name] == nil {
+				locations[name] = addFunction(p, name)
+			}
+			sample.Location = append(sample.Location, locations[name])
+		}
+		p.Sample = append(p.Sample, sample)
 	}
-	return p.strings[s]
+	return len(keys), p.Write(w)
 }
 
-// locationID returns the id of the named function's only location, which is also the function's id. It adds both to the
-// profile if necessary.
-func (p *pprofBuilder) locationID(name string) uint64 {
-	if p.functions[name] == 0 {
-		id := uint64(len(p.functions) + 1)
-		p.functions[name] = id
-		p.add(profileFunction, protoMessage{}.withVarint(1, id).withVarint(2, p.stringIndex(name)))
-		p.add(profileLocation, protoMessage{}.withVarint(1, id).withVarint(2, 1).withBytes(4,
-			protoMessage{}.withVarint(1, id)))
-	}
-	return p.functions[name]
+// newPprofSample returns the sample of a stack, without its locations.
+func newPprofSample(k stackKey, ns int64) *profile.Sample {
+	states := []string{onCPU, offCPU, goroutineWait}
+	values := make([]int64, len(states))
+	values[slices.Index(states, k.state)] = ns
+
+	return &profile.Sample{Value: values, Label: map[string][]string{
+		"node":  {escape.SingleLine(k.node)},
+		"phase": {escape.SingleLine(k.phase)},
+		"kind":  {run.StackKind(k.frames, k.state == onCPU)},
+	}}
 }
 
-// A protoMessage is an encoded protobuf message.
-type protoMessage []byte
+// addFunction adds a function to a profile, and returns its only location.
+func addFunction(p *profile.Profile, name string) *profile.Location {
+	id := uint64(len(p.Function) + 1)
+	function := &profile.Function{ID: id, Name: escape.SingleLine(name)}
+	location := &profile.Location{ID: id, Mapping: p.Mapping[0], Line: []profile.Line{{Function: function}}}
 
-func (m protoMessage) withVarint(field, v uint64) protoMessage {
-	return binary.AppendUvarint(binary.AppendUvarint(m, field<<3), v)
-}
-
-func (m protoMessage) withBytes(field uint64, b []byte) protoMessage {
-	return append(binary.AppendUvarint(binary.AppendUvarint(m, field<<3|2), uint64(len(b))), b...)
+	p.Function = append(p.Function, function)
+	p.Location = append(p.Location, location)
+	return location
 }

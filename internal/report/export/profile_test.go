@@ -2,15 +2,13 @@ package export
 
 import (
 	"bytes"
-	"compress/gzip"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"strings"
 	"testing"
 	"testing/fstest"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/pprof/profile"
 
 	"brownout/internal/run"
 )
@@ -41,47 +39,23 @@ func TestFoldedStacksExportSumsSamples(t *testing.T) {
 	}
 }
 
-// decodeProto returns the varint fields and the length-delimited fields of a protobuf message, by field number.
-func decodeProto(b []byte) (numbers map[uint64][]uint64, nested map[uint64][][]byte) {
-	numbers, nested = map[uint64][]uint64{}, map[uint64][][]byte{}
-	for len(b) > 0 {
-		tag, n := binary.Uvarint(b)
-		v, m := binary.Uvarint(b[n:])
-		if b = b[n+m:]; tag&7 == 0 {
-			numbers[tag>>3] = append(numbers[tag>>3], v)
-		} else {
-			nested[tag>>3], b = append(nested[tag>>3], b[:v]), b[v:]
-		}
-	}
-	return numbers, nested
-}
-
 func TestPprofExportDecodesToExpectedSamplesAndLabels(t *testing.T) {
 	var b bytes.Buffer
 	if _, err := writePprofProfile(&b, runWithStacks(), ""); err != nil {
 		t.Fatal(err)
 	}
-	unzipped, err := gzip.NewReader(&b)
+	p, err := profile.Parse(&b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	raw, err := io.ReadAll(unzipped)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, p := decodeProto(raw)
-	texts := p[profileString]
 	var got []string
-	for _, encoded := range p[profileSample] {
-		sample, nested := decodeProto(encoded)
-		line := fmt.Sprint(sample[2])
-		for _, id := range sample[1] {
-			function, _ := decodeProto(p[profileFunction][id-1])
-			line += " " + string(texts[function[2][0]])
+	for _, sample := range p.Sample {
+		line := fmt.Sprint(sample.Value)
+		for _, location := range sample.Location {
+			line += " " + location.Line[0].Function.Name
 		}
-		for _, encoded := range nested[3] {
-			label, _ := decodeProto(encoded)
-			line += fmt.Sprintf(" %s=%s", texts[label[1][0]], texts[label[2][0]])
+		for _, label := range []string{"node", "phase", "kind"} {
+			line += fmt.Sprintf(" %s=%s", label, sample.Label[label][0])
 		}
 		got = append(got, line)
 	}
@@ -90,7 +64,7 @@ func TestPprofExportDecodesToExpectedSamplesAndLabels(t *testing.T) {
 		"[0 400 0] do_fsync main node=n1 phase=fault kind=fsync",
 		"[0 0 7] get main node=n2 phase=fault kind=other",
 	}
-	if diff := cmp.Diff(want, got); diff != "" || len(texts[0]) > 0 {
-		t.Errorf("first string %q; samples (-want +got):\n%s", texts[0], diff)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("samples (-want +got):\n%s", diff)
 	}
 }

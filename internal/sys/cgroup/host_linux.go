@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/sys/mount"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/unsupported"
 )
@@ -20,6 +21,18 @@ type Host struct {
 	mode        Mode
 	hierarchies []hierarchy
 	fs          cgroupFS
+}
+
+// parseMounts finds the mounted hierarchies in the text of /proc/self/mountinfo.
+func parseMounts(mountinfo string) (found []cgroupMount, _ error) {
+	table, err := mount.ParseTable(strings.NewReader(mountinfo))
+	for _, m := range table {
+		if m.FSType == "cgroup" || m.FSType == "cgroup2" {
+			options := strings.Split(m.VFSOptions, ",")
+			found = append(found, cgroupMount{m.Root, m.Mountpoint, m.FSType == "cgroup2", options})
+		}
+	}
+	return found, err
 }
 
 // Discover locates the controllers. A host without cgroups is not an error; an unreadable /proc is.

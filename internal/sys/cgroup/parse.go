@@ -40,41 +40,6 @@ type cgroupMount struct {
 	options []string // superblock options, which include the v1 controllers
 }
 
-// parseMounts finds the mounted hierarchies in the text of /proc/self/mountinfo, proc_pid_mountinfo(5).
-func parseMounts(mountinfo string) ([]cgroupMount, error) {
-	var ms []cgroupMount
-	for line := range strings.Lines(mountinfo) {
-		line = strings.TrimSuffix(line, "\n")
-		if line == "" {
-			continue
-		}
-		head, tail, ok := strings.Cut(line, " - ") // the separator follows a variable number of optional fields
-		h := strings.Fields(head)
-		t := strings.Fields(tail)
-		if !ok || len(h) < 6 || len(t) < 2 {
-			return nil, fmt.Errorf("parse mountinfo line %.80q", line)
-		}
-		if t[0] != "cgroup" && t[0] != "cgroup2" {
-			continue
-		}
-		m := cgroupMount{root: unescapeMountinfo(h[3]), point: unescapeMountinfo(h[4]), v2: t[0] == "cgroup2"}
-		if len(t) > 2 {
-			m.options = strings.Split(t[2], ",")
-		}
-		ms = append(ms, m)
-	}
-	return ms, nil
-}
-
-var octalEscapeRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\[0-7]{3}`) })
-
-// unescapeMountinfo undoes the octal escapes of mountinfo for space, tab, newline and backslash.
-func unescapeMountinfo(s string) string {
-	return octalEscapeRegexp().ReplaceAllStringFunc(s, func(e string) string {
-		return string([]byte{(e[1]-'0')<<6 | (e[2]-'0')<<3 | (e[3] - '0')})
-	})
-}
-
 // parseProcCgroup parses the text of /proc/PID/cgroup (cgroups(7)). It maps each v1 controller, and "" for v2, to the
 // path of the process's group.
 func parseProcCgroup(text string) (map[string]string, error) {

@@ -130,6 +130,9 @@ func (c *Conn) Delete(index int) error {
 	return nil
 }
 
+// Delete is [Conn.Delete] in the caller's network namespace.
+func Delete(index int) error { return (&Conn{new(netlink.Handle)}).Delete(index) }
+
 // Index returns the index of a device.
 func (c *Conn) Index(name string) (int, error) {
 	l, err := c.handle.LinkByName(name)

@@ -205,21 +205,12 @@ func PivotRoot(dir string) error {
 // ListMountPoints returns the mount points that this process sees at or below dir, in
 // the order they were mounted.
 func ListMountPoints(dir string) ([]string, error) {
-	b, err := os.ReadFile("/proc/self/mounts")
-	if err != nil {
-		return nil, err
-	}
-	unescaper := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	var ps []string
-	for line := range strings.Lines(string(b)) {
-		f := strings.Fields(line)
-		if len(f) < 2 {
-			continue
-		}
-		p := unescaper.Replace(f[1])
-		if p == dir || strings.HasPrefix(p, strings.TrimSuffix(dir, "/")+"/") {
-			ps = append(ps, p)
+	table, err := ReadTable("self")
+	var points []string
+	for _, m := range table {
+		if m.Mountpoint == dir || strings.HasPrefix(m.Mountpoint, strings.TrimSuffix(dir, "/")+"/") {
+			points = append(points, m.Mountpoint)
 		}
 	}
-	return ps, nil
+	return points, err
 }

@@ -35,12 +35,6 @@ func TestInvalidCgroupNamesAreRejected(t *testing.T) {
 	}
 }
 
-func TestUnescapeMountinfoDecodesOctalEscapes(t *testing.T) {
-	if got, want := unescapeMountinfo(`/a\040b\134c\011`), "/a b\\c\t"; got != want {
-		t.Errorf("unescape = %q, want %q", got, want)
-	}
-}
-
 func TestCPUPercentIsConvertedToQuota(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
