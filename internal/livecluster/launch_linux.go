@@ -127,7 +127,7 @@ func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	if err := testbed.MakeRunDir(o.Dir, o.Plan); err != nil {
 		return nil, nil, err
 	}
-	if err := testbed.WriteFile(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
+	if err := run.WriteFileDurably(filepath.Join(o.Dir, run.PlanFile), plan.Encode(o.Plan)); err != nil {
 		return nil, nil, &testbed.DirError{Dir: o.Dir, Err: err}
 	}
 	log, err := os.OpenFile(filepath.Join(o.Dir, "up.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)

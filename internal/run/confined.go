@@ -2,6 +2,7 @@ package run
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -109,19 +110,22 @@ func Create(path string) (*os.File, error) {
 
 // WriteFile replaces a file atomically, and never writes through a link. It masks the secrets in a JSON file.
 func WriteFile(path string, b []byte) error {
+	return owner.WriteAtomically(path, func(f *os.File) error { return writeMasked(f, path, b) })
+}
+
+// WriteFileDurably is like [WriteFile], and also syncs the file.
+func WriteFileDurably(path string, b []byte) error {
+	err := owner.WriteAtomically(path, func(f *os.File) error { return errors.Join(writeMasked(f, path, b), f.Sync()) })
+	if err != nil {
+		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
+	}
+	return nil
+}
+
+func writeMasked(f *os.File, path string, b []byte) error {
 	if filepath.Ext(path) == ".json" {
 		b = secret.MaskJSON(b)
 	}
-	f, err := Create(path + ".tmp")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-	}
+	_, err := f.Write(b)
 	return err
 }

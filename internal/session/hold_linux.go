@@ -95,7 +95,7 @@ func (s *session) pauseTimeline(ctx context.Context, from time.Duration) error {
 func (s *session) resumeTimeline(ctx context.Context, end time.Duration) (time.Duration, error) {
 	delay := s.timeline.Release()
 	s.actualPlan = s.actualPlan.PutOff(end, delay)
-	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.actualPlan)); err != nil || ctx.Err() != nil {
+	if err := run.WriteFileDurably(s.path(run.PlanFile), plan.Encode(s.actualPlan)); err != nil || ctx.Err() != nil {
 		return delay, err // if ctx has ended, the load is ending too and needs no new end time
 	}
 	return delay, testbed.WrapStepError("load",

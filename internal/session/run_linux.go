@@ -280,7 +280,7 @@ func (s *session) createRunDir() error {
 		{run.PlanFile, plan.Encode(s.Plan)},
 		{run.HistoryFile, nil}, // empty, so that a run that ends before its load can still be judged
 	} {
-		if err := testbed.WriteFile(s.path(f.name), f.b); err != nil {
+		if err := run.WriteFileDurably(s.path(f.name), f.b); err != nil {
 			return &testbed.DirError{Dir: s.Dir, Err: err}
 		}
 	}

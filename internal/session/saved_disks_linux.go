@@ -63,7 +63,7 @@ func SaveDisks(ctx context.Context, o Options) (firstStart, startFromCopy time.D
 		cfg.Disk = s.diskConfig().Disk
 	}
 	// The plan file marks the directory as a run directory, which is skipped when a bind mount is copied.
-	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(o.Plan)); err != nil {
+	if err := run.WriteFileDurably(s.path(run.PlanFile), plan.Encode(o.Plan)); err != nil {
 		return 0, 0, err
 	}
 	if cfg.Journal, err = undo.CreateJournal(s.path(run.CleanupFile), undo.Revert); err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/testbed"
 )
 
 // recordRedisSlots stores the slot ranges of a Redis Cluster in the run's plan, if they differ from those that the
@@ -24,7 +23,7 @@ func (s *session) recordRedisSlots() error {
 	wrongRanges := bytes.Contains(s.Source, []byte(" of key ")) ||
 		(fewer && bytes.Contains(s.Source, []byte(" of shard ")))
 	if !wrongRanges {
-		return testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&p))
+		return run.WriteFileDurably(s.path(run.PlanFile), plan.Encode(&p))
 	}
 	err := fmt.Errorf("the Redis Cluster has other slot ranges than the scenario's selectors assume; "+
 		"write target.shards: %v", t.Slots())

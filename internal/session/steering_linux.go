@@ -139,7 +139,7 @@ func (st *steering) savePlan(toolEnd time.Duration) error {
 		phase := p.Phases[st.startedPhases]
 		s.events.Emit(run.Event{T: max(int64(phase.Start), 1), Type: run.PhaseStarted, Phase: phase.Name})
 	}
-	return testbed.WriteFile(s.path(run.PlanFile), plan.Encode(p))
+	return run.WriteFileDurably(s.path(run.PlanFile), plan.Encode(p))
 }
 
 func (st *steering) saveTimeline() error {
@@ -150,7 +150,7 @@ func (st *steering) saveTimeline() error {
 		s.emitNoteOfKind(run.WarningNote, "%s was not written: %v", run.TimelineFile, err)
 		return nil
 	}
-	return testbed.WriteFile(s.path(run.TimelineFile), scenario)
+	return run.WriteFileDurably(s.path(run.TimelineFile), scenario)
 }
 
 // steeredPhases returns the phases of a steered run. The fault phase lasts from the first step to the end of the last

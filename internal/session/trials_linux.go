@@ -10,7 +10,6 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/testbed"
 )
 
 const (
@@ -62,7 +61,7 @@ func (r *trialRunner) run(ctx context.Context) error {
 			err = errors.Join(err, failed)
 		}
 	}
-	return errors.Join(err, testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&r.actualPlan)))
+	return errors.Join(err, run.WriteFileDurably(s.path(run.PlanFile), plan.Encode(&r.actualPlan)))
 }
 
 // startNextPhase ends the current phase and starts the next one, if there is one.

@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 	"brownout/internal/run/owner"
 	"brownout/internal/undo/outputdir"
 )
@@ -108,27 +108,5 @@ func WriteJSON(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	return WriteFile(path, append(b, '\n'))
-}
-
-// WriteFile replaces a file atomically and durably. It masks the secrets in a JSON file.
-func WriteFile(path string, b []byte) error {
-	if filepath.Ext(path) == ".json" {
-		b = secret.MaskJSON(b)
-	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".tmp-")
-	if err != nil {
-		return err
-	}
-	owner.ChownNewFile(tmp)
-	_, err = tmp.Write(b)
-	err = errors.Join(err, tmp.Chmod(0o644), tmp.Sync(), tmp.Close())
-	if err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		os.Remove(tmp.Name())
-		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
-	}
-	return nil
+	return run.WriteFileDurably(path, append(b, '\n'))
 }

@@ -4,12 +4,13 @@ import (
 	"net/netip"
 
 	"brownout/cluster"
+	"brownout/internal/run"
 )
 
 // WriteHosts writes the hosts file for commands in the clients' namespace. The cluster updates the file when a node's
 // address changes.
 func WriteHosts(path string, c *cluster.Cluster) error {
-	if err := WriteFile(path, cluster.HostsFile(c.Boxes())); err != nil {
+	if err := run.WriteFileDurably(path, cluster.HostsFile(c.Boxes())); err != nil {
 		return err
 	}
 	return c.UpdateHosts(path)

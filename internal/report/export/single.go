@@ -18,6 +18,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/stats"
 )
 
@@ -56,20 +57,13 @@ func writeRunFile(folder string, format Format, r Run) (WrittenFile, error) {
 		return WrittenFile{}, fmt.Errorf("%s: the run's id is not a file name: use parquet or csv", run.ResultFile)
 	}
 	name := filepath.Join(folder, base)
-	f, err := run.Create(name + ".tmp")
-	if err != nil {
-		return WrittenFile{}, err
-	}
-	out := bufio.NewWriterSize(f, 1<<18)
-	n, err := perRunWriters[format](out, r, folder)
-	if err = errors.Join(err, out.Flush(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return WrittenFile{}, err
-	}
-	return WrittenFile{name, n}, nil
+	written := WrittenFile{File: name}
+	err := owner.WriteAtomically(name, func(f *os.File) (err error) {
+		out := bufio.NewWriterSize(f, 1<<18)
+		written.Rows, err = perRunWriters[format](out, r, folder)
+		return errors.Join(err, out.Flush())
+	})
+	return written, err
 }
 
 // histogramInterval is the period that one histogram of a latency log covers. The last histogram of a phase may cover

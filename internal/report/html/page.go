@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"html/template"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -24,7 +23,6 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/report/theme"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
 )
 
 // FileName is the name of the report file in a run's directory.
@@ -66,23 +64,7 @@ func Write(dir, path string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+FileName+"-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // After a successful rename, this fails harmlessly.
-	owner.ChownNewFile(f)
-	_, err = f.Write(b)
-	if chmodErr := f.Chmod(0o644); err == nil {
-		err = chmodErr
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return os.Rename(f.Name(), path)
+	return run.WriteFile(path, b)
 }
 
 // Render renders the report of the run in fsys. It returns an error if fsys holds no run.

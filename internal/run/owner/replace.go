@@ -62,22 +62,35 @@ func replaceOpenFile(f *os.File, content []byte) error {
 	return renameInto(target, content, opened)
 }
 
-// renameInto writes a temporary file and renames it to path. old describes the file at path, or is nil.
+// renameInto replaces path with content. old describes the file at path, whose mode and owner are kept, or is nil.
 func renameInto(path string, content []byte, old fs.FileInfo) error {
-	name := filepath.Join(filepath.Dir(path), ".tmp-"+rand.Text())
-	tmp, err := OpenFile(name, os.O_WRONLY|os.O_EXCL, 0o644)
+	return WriteAtomically(path, func(f *os.File) error {
+		_, err := f.Write(content)
+		if old != nil {
+			u := ownerOf(old)
+			err = errors.Join(err, f.Chmod(old.Mode().Perm()), f.Chown(u.uid, u.gid))
+		}
+		return err
+	})
+}
+
+// TemporarySuffix ends the name of the file that [WriteAtomically] fills.
+const TemporarySuffix = ".tmp"
+
+// WriteAtomically has write fill a temporary file, and then renames that to path. A reader thus sees the old content or
+// the new one. A link at path is replaced, and not followed.
+func WriteAtomically(path string, write func(*os.File) error) error {
+	name := filepath.Join(filepath.Dir(path), "."+rand.Text()+TemporarySuffix)
+	f, err := OpenFile(name, os.O_WRONLY|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(name) // fails after the rename
 
-	if old != nil {
-		u := ownerOf(old)
-		err = errors.Join(tmp.Chmod(old.Mode().Perm()), tmp.Chown(u.uid, u.gid))
+	if err = errors.Join(write(f), f.Close()); err == nil {
+		err = os.Rename(name, path)
 	}
-	_, writeErr := tmp.Write(content)
-	if err := errors.Join(err, writeErr, tmp.Close()); err != nil {
-		return err
+	if err != nil {
+		_ = os.Remove(name)
 	}
-	return os.Rename(name, path)
+	return err
 }

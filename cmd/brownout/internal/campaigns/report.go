@@ -15,6 +15,7 @@ import (
 	"brownout/cmd/brownout/internal/console"
 	"brownout/cmd/brownout/internal/usage"
 	htmlpage "brownout/internal/report/html"
+	"brownout/internal/run/owner"
 )
 
 func NewReportCommand() *cobra.Command {
@@ -97,6 +98,5 @@ func writeReport(kind directoryKind, dir, out string) (string, error) {
 
 // isWriteError reports whether e concerns a temporary file of a report, and not a file that the report is made from.
 func isWriteError(e *fs.PathError) bool {
-	name := filepath.Base(e.Path)
-	return strings.HasPrefix(name, "."+htmlpage.FileName) || strings.HasSuffix(name, ".tmp")
+	return strings.HasSuffix(e.Path, owner.TemporarySuffix)
 }
