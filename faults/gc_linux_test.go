@@ -19,6 +19,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/dev/needs"
 	"brownout/internal/stats"
 )
@@ -147,7 +148,7 @@ func TestLiveHealLetsAGCPauseReachItsLength(t *testing.T) {
 	inj, m := c.lengthenPauses(t, d)
 	before := strings.Count(c.read(), "metric")
 	waitUntil(t, "collections", func() bool { return strings.Count(c.read(), "metric") >= before+2 })
-	fault.Sleep(t.Context(), 100*time.Millisecond)
+	clock.Sleep(t.Context(), 100*time.Millisecond)
 
 	r := healAndMeasure(t, inj, m, d)
 	if r.value("n") == 0 || r.value("n") != r.value("lengthened_n") {
@@ -211,13 +212,13 @@ func checkLoggedPauses(t *testing.T, script string, logPattern *regexp.Regexp) {
 		d := faults.Dose{"length_ns": int64(length), "every_ns": int64(every)}
 		inj, m := c.lengthenPauses(t, d)
 		start := len(c.read())
-		fault.Sleep(t.Context(), 5*every-10*time.Millisecond)
+		clock.Sleep(t.Context(), 5*every-10*time.Millisecond)
 
 		r := healAndMeasure(t, inj, m, d)
 		if !r.isVerified() {
 			t.Errorf("not verified: %s (%v)", r.Why, r.err)
 		}
-		fault.Sleep(t.Context(), 100*time.Millisecond) // the program prints its last metric
+		clock.Sleep(t.Context(), 100*time.Millisecond) // the program prints its last metric
 
 		for _, pattern := range []*regexp.Regexp{logPattern, metricPausePattern} {
 			long, short := pausesIn(c.read()[start:], pattern, length)

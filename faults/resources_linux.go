@@ -17,6 +17,7 @@ import (
 	"brownout/faults/internal/memory"
 	"brownout/faults/internal/net"
 	"brownout/faults/internal/process"
+	"brownout/internal/clock"
 	"brownout/internal/run"
 )
 
@@ -103,7 +104,7 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 		emitResourceNote(b, "verified: %s", strings.Join(counts, ", "))
 	}
 	return func(ctx context.Context) {
-		for len(all) > 0 && fault.Sleep(ctx, resourceRecheckInterval) {
+		for len(all) > 0 && clock.Sleep(ctx, resourceRecheckInterval) {
 			for _, c := range all {
 				c.recheck(ctx, b)
 			}

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/selector"
 	"brownout/internal/workload/catalog"
 	"brownout/scenarios/internal/spec"
@@ -154,11 +155,11 @@ func checkDiagnosisLocation(at string, cluster selector.Cluster) error {
 	if group := cluster.Nodes.InGroup(at); group != nil {
 		return &spec.HintedError{
 			Msg:  at + " is a group, and a diagnosis names one node",
-			Hint: "write " + metric.JoinWithOr(group.Names()),
+			Hint: "write " + quantity.List(group.Names(), "or"),
 		}
 	}
 	return spec.NewUnknownWordProblem(fmt.Sprintf("unknown location %q", at), at, known,
-		"write "+metric.JoinWithOr(known))
+		"write "+quantity.List(known, "or"))
 }
 
 // validateCheckName calls report if the expectation names a check that this scenario does not have.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/run"
 	"brownout/internal/sys/tracepoint"
 )
@@ -55,7 +56,7 @@ func newTracingThrottle(threads *tracepoint.ThreadTracer, tcp *tracepoint.TCPTra
 // number of TCP segments so far.
 func (t *tracingThrottle) wait(ctx context.Context, segments float64) error {
 	if t.threads == nil || t.tcp == nil {
-		sleepCtx(ctx, socketPollInterval)
+		clock.Sleep(ctx, socketPollInterval)
 		return nil
 	}
 	traffic := (segments - t.lastSegments) / time.Since(t.lastWait).Seconds()
@@ -65,7 +66,7 @@ func (t *tracingThrottle) wait(ctx context.Context, segments float64) error {
 		t.lastStall = time.Now()
 	}
 	if time.Since(t.lastStall) < stayAttachedAfterStall || !t.load.isSaturated(traffic) {
-		sleepCtx(ctx, socketPollInterval)
+		clock.Sleep(ctx, socketPollInterval)
 		return nil
 	}
 	if err := errors.Join(t.threads.Rest(), t.tcp.Rest()); err != nil {
@@ -74,16 +75,16 @@ func (t *tracingThrottle) wait(ctx context.Context, segments float64) error {
 	t.detached.Store(true)
 	// Always sleep at least once, so that BPF programs that are still running can return before Resume resets the data
 	// that they write.
-	sleepCtx(ctx, detachedStep)
+	clock.Sleep(ctx, detachedStep)
 	for i := 1; i < maxDetachedSteps && t.load.isSaturated(traffic); i++ {
-		sleepCtx(ctx, detachedStep)
+		clock.Sleep(ctx, detachedStep)
 	}
 	t.detached.Store(false)
 	if err := errors.Join(t.threads.Resume(), t.tcp.Resume()); err != nil {
 		return err
 	}
 	t.updateTotals()
-	sleepCtx(ctx, attachedDuration)
+	clock.Sleep(ctx, attachedDuration)
 	return nil
 }
 
@@ -138,13 +139,6 @@ func (t *tracingThrottle) describeCoverageGap() []string {
 	}
 	return []string{fmt.Sprintf("thread and TCP meters for %.0f %% of the time, to keep a busy server's throughput. "+
 		"Their figures are scaled, and can miss a rare stall", 100*(1-t.threads.AttachedFraction()))}
-}
-
-func sleepCtx(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 // A serverLoad holds the latest counters from /proc, which are available even while the BPF programs are detached.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"brownout/internal/quantity"
 )
 
 // A Space is the estimated disk space of a run, in bytes.
@@ -142,10 +144,10 @@ func (s Space) String() string {
 		how = "at least"
 	}
 	if s.Traces > 0 {
-		traces = ", traces " + FormatRoughSize(s.Traces)
+		traces = ", traces " + quantity.Bytes(s.Traces)
 	}
-	return fmt.Sprintf("%s %s (history %s, telemetry %s%s, nodes' data %s)", how, FormatRoughSize(s.Total()),
-		FormatRoughSize(s.History), FormatRoughSize(s.Telemetry), traces, FormatRoughSize(s.Data))
+	return fmt.Sprintf("%s %s (history %s, telemetry %s%s, nodes' data %s)", how, quantity.Bytes(s.Total()),
+		quantity.Bytes(s.History), quantity.Bytes(s.Telemetry), traces, quantity.Bytes(s.Data))
 }
 
 // Remedy returns advice on which settings would reduce the largest part of the estimate.
@@ -158,16 +160,4 @@ func (s Space) Remedy() string {
 		return "use a shorter timeline or fewer nodes (target.nodes)"
 	}
 	return "use a shorter timeline, a lower rate (workload.load.rate) or fewer preloaded keys (workload.keys.count)"
-}
-
-// FormatRoughSize formats a number of bytes in MiB, GiB or TiB, with two or three digits.
-func FormatRoughSize(bytes float64) string {
-	units := []string{"MiB", "GiB", "TiB"}
-	for bytes /= 1 << 20; bytes >= 1000 && len(units) > 1; units = units[1:] {
-		bytes /= 1024
-	}
-	if bytes < 10 {
-		return fmt.Sprintf("%.1f %s", bytes, units[0])
-	}
-	return fmt.Sprintf("%.0f %s", bytes, units[0])
 }

@@ -45,6 +45,12 @@ func Time(ns int64) string {
 	return formatMeasured(float64(ns), measuredTimeUnits)
 }
 
+// Bytes formats a measured number of bytes, as in "1.5MiB".
+func Bytes(v float64) string { return formatMeasured(v, measuredSizeUnits) }
+
+// BytesPerSecond formats a measured rate of bytes, as in "1.5MiB/s".
+func BytesPerSecond(v float64) string { return Bytes(v) + "/s" }
+
 // TimeOffset formats a time offset in a run, given in ns, to the millisecond, as in "8.003s".
 func TimeOffset(ns int64) string { return formatFloat(math.Round(float64(ns)/1e6)/1e3) + "s" }
 
@@ -162,4 +168,20 @@ func Plural(n int, noun string) string {
 		return strconv.Itoa(n) + " " + noun + "es"
 	}
 	return strconv.Itoa(n) + " " + noun + "s"
+}
+
+// List joins words with a conjunction, as in "a, b or c".
+func List[T ~string](words []T, conjunction string) string {
+	var b strings.Builder
+	for i, word := range words {
+		switch {
+		case i == 0:
+		case i == len(words)-1:
+			b.WriteString(" " + conjunction + " ")
+		default:
+			b.WriteString(", ")
+		}
+		b.WriteString(string(word))
+	}
+	return b.String()
 }

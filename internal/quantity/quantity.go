@@ -39,11 +39,7 @@ func (e *UnitError) Problem() string { return e.Number + " has no unit" }
 // MessageWithChoices returns a message that describes a problem and lists the values to write instead. There must be at
 // least one choice.
 func MessageWithChoices(problem string, choices []string) string {
-	last := len(choices) - 1
-	if last == 0 {
-		return problem + "; write " + choices[0]
-	}
-	return problem + "; write " + strings.Join(choices[:last], ", ") + " or " + choices[last]
+	return problem + "; write " + List(choices, "or")
 }
 
 // KeepValidChoices removes the choices for which valid returns false. If no choice is valid, it keeps them all.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/sys/beat"
 	"brownout/internal/sys/nospace"
@@ -38,7 +39,7 @@ func CheckSpace(dir string, p *plan.Plan) error {
 		return nil
 	}
 	return &DirError{dir, fmt.Errorf("only %s are free, and the run needs %s. Use --out on a larger disk, or %s "+
-		"(%s=off skips this check)", plan.FormatRoughSize(float64(free)), need, need.Remedy(), spaceCheckEnv)}
+		"(%s=off skips this check)", quantity.Bytes(float64(free)), need, need.Remedy(), spaceCheckEnv)}
 }
 
 // ResultReserveBytes returns the bytes to reserve for a run's results and reports.
@@ -166,11 +167,11 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	switch {
 	case g.isFull:
 		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)",
-			plan.FormatRoughSize(float64(free)))
+			quantity.Bytes(float64(free)))
 		defer g.cancel(ErrDiskFull)
 	case low && !g.isLow:
 		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free",
-			plan.FormatRoughSize(float64(free)))
+			quantity.Bytes(float64(free)))
 	default:
 		g.isLow = low
 		g.lastOK = time.Now()

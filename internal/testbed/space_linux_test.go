@@ -48,7 +48,7 @@ func mountSmallTmpfs(t *testing.T) string {
 func TestRunStopsOnAFullDiskAndCanStillWriteItsResults(t *testing.T) {
 	dir := mountSmallTmpfs(t)
 	p := &plan.Plan{Target: plan.Target{Nodes: 3}, Phases: []plan.Phase{{End: time.Minute}}}
-	if err := CheckSpace(dir+"/runs/new", p); err == nil || !strings.Contains(err.Error(), "only 32 MiB are free") {
+	if err := CheckSpace(dir+"/runs/new", p); err == nil || !strings.Contains(err.Error(), "only 32MiB are free") {
 		t.Errorf("a run of %s: %v", p.Space(), err)
 	}
 	write := func(name string, size int) error {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -149,7 +150,7 @@ func (c *calibration) sample(ctx context.Context, n int) (throughputSample, []cl
 	for i, client := range c.clients[:n] {
 		workers.Go(func() {
 			// Spread the first requests over the warm-up, since they may have to open connections.
-			sleepFor(ctx, sampleWarmUp*time.Duration(i)/time.Duration(n))
+			clock.Sleep(ctx, sampleWarmUp*time.Duration(i)/time.Duration(n))
 			tallies[i] = c.timeClient(ctx, client, began.Add(sampleWarmUp))
 			finished.Add(1)
 			for tallies[i].ok > 0 && finished.Load() < int64(n) {
@@ -205,7 +206,7 @@ func (c *calibration) send(ctx context.Context, client Client) history.Reply {
 		c.lastErr.Store(new(rep.Err))
 	}
 	if errors.Is(rep.Err, ErrNoResponse) {
-		sleepFor(ctx, sampleWarmUp) // do not reconnect in a tight loop
+		clock.Sleep(ctx, sampleWarmUp) // do not reconnect in a tight loop
 	}
 	return rep
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/run"
 )
 
@@ -83,7 +84,7 @@ func (l *load) growPool(ctx context.Context) {
 			warn(fmt.Errorf("add a client: %w", err))
 			l.dispatcher.stopGrowth(l.clock.Now())
 		}
-		sleepFor(ctx, pause)
+		clock.Sleep(ctx, pause)
 	}
 }
 

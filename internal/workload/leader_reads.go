@@ -256,7 +256,7 @@ func (l *load) readFromNewLeader(ctx context.Context, t *tenure, client *untimed
 		}
 
 		giveUpAt = min(giveUpAt, time.Duration(read.Call)+2*client.timeout)
-		sleepFor(t.active, replicaRetryPause)
+		clock.Sleep(t.active, replicaRetryPause)
 	}
 	return false
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 )
@@ -182,7 +183,7 @@ func (r *effectReader) recount(ctx context.Context, hadBacklog bool) (err error)
 	})
 	isWorking := hadBacklog || pause > 0
 	for round := 0; isWorking && err == nil && round < maxRecounts; round++ {
-		sleepFor(ctx, pause)
+		clock.Sleep(ctx, pause)
 		isWorking, err = r.readRound(ctx, mayChange)
 	}
 	return err

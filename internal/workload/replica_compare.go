@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -76,7 +77,7 @@ func (p *pool) compareReplicas(ctx context.Context, want ReplicaComparison) (run
 
 		keys, hasStalled = unsettled, roundStart.Sub(progressAt) >= want.Patience
 		if len(keys) > 0 {
-			sleepFor(ctx, replicaRetryPause)
+			clock.Sleep(ctx, replicaRetryPause)
 		}
 	}
 

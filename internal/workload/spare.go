@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 )
@@ -66,7 +67,7 @@ func (p *pool) sendWithAll(ctx context.Context, req history.Request) {
 // servers, such as nginx, admit a client beyond their limit by closing the connection of another. wereTested is set
 // after [pool.sendWithAll].
 func (p *pool) keepConnected(ctx context.Context, wereTested bool) bool {
-	sleepFor(ctx, evictionDelay)
+	clock.Sleep(ctx, evictionDelay)
 	base := p.spec.Load.Clients
 	lost := 0
 	for slot, c := range p.clients[:p.size] {
@@ -138,7 +139,7 @@ func (p *pool) connectExtras(ctx context.Context, n int) ([]Client, error) {
 // pauseAfter keeps a loop over clients at the pool's [connectPace]. i is the loop's index.
 func (p *pool) pauseAfter(ctx context.Context, i int) {
 	if pace := p.connectPace(); (i+1)%pace.batch == 0 {
-		sleepFor(ctx, pace.interval)
+		clock.Sleep(ctx, pace.interval)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/sys/access"
@@ -149,21 +150,6 @@ func (s Spec) validateForRun() error {
 
 // sleepUntil waits with the runtime's timers, which are late by up to a millisecond.
 func sleepUntil(ctx context.Context, t time.Time) error {
-	d := time.Until(t)
-	if d <= 0 {
-		return ctx.Err()
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
-}
-
-// sleepFor waits for d, or until ctx ends.
-func sleepFor(ctx context.Context, d time.Duration) {
-	_ = sleepUntil(ctx, time.Now().Add(d)) // the caller's loop checks ctx
+	clock.Sleep(ctx, time.Until(t))
+	return ctx.Err()
 }

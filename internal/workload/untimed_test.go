@@ -98,7 +98,7 @@ func (c *replicatedStoreClient) Do(ctx context.Context, req history.Request) his
 	case c.refusesFrom > 0 && number >= c.refusesFrom, c.n2Refuses && node == "n2" && leader == "n1":
 		return refusal
 	case !req.Kind.IsRead() && c.cutOff.contains(c.clock.Now()):
-		sleepFor(ctx, time.Hour)
+		clock.Sleep(ctx, time.Hour)
 		return history.Reply{Outcome: history.Unknown, Node: node, Err: ctx.Err()}
 	case req.Kind == history.Delete:
 		c.remove(req.Key)

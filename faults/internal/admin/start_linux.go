@@ -8,6 +8,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // Some faults are implemented inside a node's process and requested through its admin socket: lock holds, slow codecs,
@@ -54,7 +55,7 @@ func PostWithRetry(ctx context.Context, b *fault.Bench, node, path string, reque
 		if err == nil || !n.Running() {
 			return nil
 		}
-		if _, refused := errors.AsType[*StatusError](err); refused || !fault.Sleep(ctx, RetryInterval) {
+		if _, refused := errors.AsType[*StatusError](err); refused || !clock.Sleep(ctx, RetryInterval) {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/tracer"
 )
 
@@ -63,7 +64,7 @@ func (b *Bench) ReadWallClockOffset(ctx context.Context, n *cluster.Node) (s Sam
 		if s, err = consistentSample(all, b.currentDrift(n).Rate); err != nil || s.Processes > 0 {
 			return s, err
 		}
-		if !fault.Sleep(ctx, fault.WatchInterval) {
+		if !clock.Sleep(ctx, fault.WatchInterval) {
 			return s, errors.New("none of its processes ran")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/tracer"
@@ -165,7 +166,7 @@ func (g *gcInjection) await(ctx context.Context, isMet func(tracer.Stats) bool) 
 	for _, n := range g.nodes {
 		for {
 			stats, err := n.CodeDelayStats(ctx, g.request.Counter)
-			if err != nil || isMet(stats) || !fault.Sleep(ctx, pausePollInterval) {
+			if err != nil || isMet(stats) || !clock.Sleep(ctx, pausePollInterval) {
 				break
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // A gcMeter verifies lengthened GC pauses by the node's own collections.
@@ -53,7 +54,7 @@ func (m gcMeter) updateAfterPause(ctx context.Context, n *meteredNode) error {
 			return err
 		}
 		n.calls.update(stats)
-		if stats.Held == 0 || !fault.Sleep(ctx, pausePollInterval) {
+		if stats.Held == 0 || !clock.Sleep(ctx, pausePollInterval) {
 			return nil
 		}
 	}

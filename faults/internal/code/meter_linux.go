@@ -8,6 +8,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/tracer"
@@ -140,7 +141,7 @@ func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error)
 		s[i] = healSample{Node: n.Name(), Before: stats}
 	}
 
-	fault.Sleep(ctx, healObservation)
+	clock.Sleep(ctx, healObservation)
 	for i, n := range m.nodes {
 		stats, err := m.read(ctx, n)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
 )
@@ -208,7 +209,7 @@ func (p *burnerProcess) waitUntilRunning() error {
 		if time.Since(begun) > burnerStartTimeout {
 			return fmt.Errorf("the burners got only %v of CPU time in %v", now-from, burnerStartTimeout)
 		}
-		fault.Sleep(context.Background(), time.Millisecond)
+		clock.Sleep(context.Background(), time.Millisecond)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 )
 
@@ -131,7 +132,7 @@ func (m *contendMeter) extendSample(
 		}
 		defer stop()
 	}
-	fault.Sleep(ctx, limitToHalfOfDeadline(ctx, m.settleTime))
+	clock.Sleep(ctx, limitToHalfOfDeadline(ctx, m.settleTime))
 
 	burners, separateReason := m.findCompetingBurners(n)
 	if fault.HasEnded(ctx) {

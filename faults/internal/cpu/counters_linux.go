@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
 )
@@ -52,7 +53,7 @@ func watchActivity(ctx context.Context, n *cluster.Node, length time.Duration) (
 	if err != nil {
 		return cpuActivity{}, err
 	}
-	fault.Sleep(ctx, length)
+	clock.Sleep(ctx, length)
 	after, err := readCPUCounters(n)
 	return after.since(before), err
 }

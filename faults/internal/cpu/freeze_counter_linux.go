@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // freezerPollInterval is chosen not to align with the period of a quota.
@@ -27,7 +27,7 @@ func startFreezeCounter(ctx context.Context, n *cluster.Node, period time.Durati
 	c := &freezeCounter{node: n, began: time.Now(), period: period}
 	go func() {
 		var firstUncounted uint64
-		for fault.Sleep(ctx, freezerPollInterval) {
+		for clock.Sleep(ctx, freezerPollInterval) {
 			if current := c.periods(); current >= firstUncounted && FrozenReason(n) != "" {
 				c.frozenPeriods.Add(1)
 				firstUncounted = current + 1

@@ -9,6 +9,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
+	"brownout/internal/clock"
 	"brownout/internal/sys/cgroup"
 )
 
@@ -126,7 +127,7 @@ func (m *quotaMeter) extendSample(
 			return s, err
 		}
 		defer stop()
-		fault.Sleep(ctx, limitToHalfOfDeadline(ctx, busyLoopSettlePeriods*s.Period))
+		clock.Sleep(ctx, limitToHalfOfDeadline(ctx, busyLoopSettlePeriods*s.Period))
 	}
 
 	ctx, cancel := context.WithCancel(ctx)

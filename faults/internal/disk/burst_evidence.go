@@ -3,10 +3,10 @@ package disk
 import (
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
 )
 
 // burstQuantile is the quantile of the bursts' rates that is compared with the limit.
@@ -44,9 +44,9 @@ func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 			continue
 		}
 
-		rate := upperQuantile(n.ProbeRates, burstQuantile)
+		rate := stats.UpperQuantile(n.ProbeRates, burstQuantile)
 		probeText := fmt.Sprintf("%s at p90 of %d bursts, max %s, p50 %s", s.formatRate(rate), len(n.ProbeRates),
-			s.formatRate(upperQuantile(n.ProbeRates, 1)), s.formatRate(upperQuantile(n.ProbeRates, 0.5)))
+			s.formatRate(stats.UpperQuantile(n.ProbeRates, 1)), s.formatRate(stats.UpperQuantile(n.ProbeRates, 0.5)))
 		details = append(details, n.Node+": "+probeText)
 		slowest = min(slowest, s.judgeRate(&found, n.Node, nodeIO{}, rate))
 		bursts += len(n.ProbeRates)
@@ -74,15 +74,7 @@ func judgeBurstsHeal(s burstSamples) (fault.Reading, fault.Answer, error) {
 func (s burstSamples) availableRate(q float64) float64 {
 	slowest := math.Inf(1)
 	for _, n := range s.Nodes {
-		slowest = min(slowest, upperQuantile(n.ProbeRates, q))
+		slowest = min(slowest, stats.UpperQuantile(n.ProbeRates, q))
 	}
 	return slowest
-}
-
-// upperQuantile returns the q-quantile of rates, or NaN if there are none. Between two rates, it picks the higher one.
-func upperQuantile(rates []float64, q float64) float64 {
-	if len(rates) == 0 {
-		return math.NaN()
-	}
-	return slices.Sorted(slices.Values(rates))[min(int(q*float64(len(rates))), len(rates)-1)]
 }

@@ -15,6 +15,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/run"
 	"brownout/internal/seed"
 )
@@ -32,7 +33,7 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 				return nil, err
 			}
 		}
-		fault.Sleep(ctx, cmp.Or(d.Duration("age"), time.Second))
+		clock.Sleep(ctx, cmp.Or(d.Duration("age"), time.Second))
 	}
 	kill := func(fault.Dose) (syscall.Signal, error) { return syscall.SIGKILL, nil }
 	dead, err := process.BenchOf(b.Bench).Downs.Inject(ctx, site.Nodes, d, kill)

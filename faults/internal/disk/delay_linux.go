@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/stats"
 )
@@ -141,7 +142,7 @@ func (m *delayMeter) samplesIn(w fault.Spans) (delaySamples, error) {
 
 func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	fault.Sleep(ctx, baselineDuration)
+	clock.Sleep(ctx, baselineDuration)
 	s, err := m.samplesIn(fault.Spans{{From: from, To: time.Now()}})
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/proc"
 )
@@ -31,7 +31,7 @@ type queueSampler struct {
 // sample adds samples of the queues for file locks on slowfs to queue, until ctx ends.
 func (o queueSampler) sample(ctx context.Context, queue *lockQueue) {
 	var fastestScan time.Duration // slower scans have waited for a CPU
-	for pause := idleQueueInterval; o.node.Slowable() && fault.Sleep(ctx, pause); {
+	for pause := idleQueueInterval; o.node.Slowable() && clock.Sleep(ctx, pause); {
 		st, err := o.node.SampleDisk(ctx)
 		if err != nil || st.Locking == 0 {
 			queue.add(0, 0)

@@ -101,7 +101,7 @@ func TestDiskLimitIsValidWhetherOrNotItIsReached(t *testing.T) {
 		{"idle", passing(0, 0), unmet("no fsync")},
 	})
 	checkEnforced(t, "disk.rate", fault.Dose{"limit_bytes_per_s": 1024, "op": "all"}, []row[[]nodeEvidence]{
-		{"bytes", nodesWith(tally{Elapsed: sec, Transfers: 1, Bytes: 2048}), no("2 KiB/s, above")},
+		{"bytes", nodesWith(tally{Elapsed: sec, Transfers: 1, Bytes: 2048}), no("2KiB/s, above")},
 		{"no transfer", nodesWith(tally{Calls: 5}), unmet("counted none")},
 	})
 }

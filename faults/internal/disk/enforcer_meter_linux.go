@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -74,7 +75,7 @@ func (m *enforcerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		}
 		reading.Go(func() {
 			for !s.hasMet(m.evidence[i].total()) && ctx.Err() == nil && m.collect(ctx, i, d) == nil {
-				fault.Sleep(ctx, fault.WatchInterval)
+				clock.Sleep(ctx, fault.WatchInterval)
 			}
 			<-ctx.Done()
 			errs[i] = m.collect(ctx, i, d)

@@ -14,6 +14,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/sys/cgroup"
 )
 
@@ -241,7 +242,7 @@ func operationSampling(d fault.Dose) (probability, errorFactor, perSecond float6
 	return d.Float("percent") / 100, 1, idleProbesPerSecond
 }
 
-var printDiskRateRow = fault.NewRowPrinter("limit_bytes_per_s", "bytes_per_s", formatByteRate)
+var printDiskRateRow = fault.NewRowPrinter("limit_bytes_per_s", "bytes_per_s", quantity.BytesPerSecond)
 
 var printIOPSRow = fault.NewRowPrinter("limit", "ops_per_s", fault.UnitFormatter(" ops/s", 1))
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -109,14 +110,7 @@ func (l rateLimit) formatRate(v float64) string {
 	if l.Unit == "ops" {
 		return fault.UnitFormatter(" ops/s", 1)(v)
 	}
-	return formatByteRate(v)
-}
-
-func formatByteRate(v float64) string {
-	if v >= 1<<20 {
-		return fmt.Sprintf("%.4g MiB/s", v/(1<<20))
-	}
-	return fmt.Sprintf("%.4g KiB/s", v/(1<<10))
+	return quantity.BytesPerSecond(v)
 }
 
 // A rateSample is the rate of the slowest node after a limit was removed or raised.

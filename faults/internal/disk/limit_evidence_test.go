@@ -27,7 +27,7 @@ func TestLimitIsRaisedAboveItsTolerance(t *testing.T) {
 		{
 			"bytes",
 			rateSample{rateLimit{Limit: 512 << 10, Unit: "bytes"}, 1 << 20},
-			yes("rate 1 MiB/s (old limit 512 KiB/s)"),
+			yes("rate 1MiB/s (old limit 512KiB/s)"),
 		},
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 )
 
@@ -152,7 +153,7 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		defer p.setInterval(m.burstPause(p))
 	}
 	from := time.Now()
-	fault.Sleep(ctx, baselineDuration)
+	clock.Sleep(ctx, baselineDuration)
 	s, err := m.samplesIn(fault.Spans{{From: from, To: time.Now()}})
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
@@ -170,7 +171,7 @@ func (m *limitMeterState) waitForRaise(
 	ctx context.Context, peakRateIn func(fault.Spans) (float64, error),
 ) (fault.Reading, fault.Answer, error) {
 	for from := time.Now(); ; {
-		more := fault.Sleep(ctx, raisedPollInterval)
+		more := clock.Sleep(ctx, raisedPollInterval)
 		rate, err := peakRateIn(fault.Spans{{From: from, To: time.Now()}})
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err

@@ -16,6 +16,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/stats"
 	"brownout/internal/sys/seccomp"
@@ -77,7 +78,7 @@ func measureSyncCostInSandbox(ctx context.Context, n *cluster.Node, name string)
 	}
 	defer helper.stop()
 
-	for fault.Sleep(ctx, fastProbeInterval) {
+	for clock.Sleep(ctx, fastProbeInterval) {
 		if report, _ := os.ReadFile(helper.logPath()); len(report) > 0 {
 			if _, err := fmt.Sscan(string(report), &cost.alone, &cost.concurrent); err != nil {
 				return cost, fmt.Errorf("the probe reported %.200q", report)

@@ -17,6 +17,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
 )
@@ -149,7 +150,7 @@ func (p *powerLossProvider) blockUntilMidWrite(ctx context.Context, nodes []stri
 				return hold, err
 			}
 			// A disk whose statistics cannot be read has nothing to tear, which the meter will report.
-			if st, err := n.DiskStats(ctx); err != nil || st.Unsynced > 0 || !fault.Sleep(ctx, time.Millisecond) {
+			if st, err := n.DiskStats(ctx); err != nil || st.Unsynced > 0 || !clock.Sleep(ctx, time.Millisecond) {
 				break
 			}
 		}
@@ -313,7 +314,7 @@ func (c *canary) start() error {
 // awaitNextWrite sleeps until the next write is due. mount is the disk's remount count when the files were opened.
 func (c *canary) awaitNextWrite(ctx context.Context, mount int64) {
 	for range canaryWaitingInterval / canaryWriteInterval {
-		if !fault.Sleep(ctx, canaryWriteInterval) || !c.awaitsTrigger.Load() || c.node.Remounts() != mount {
+		if !clock.Sleep(ctx, canaryWriteInterval) || !c.awaitsTrigger.Load() || c.node.Remounts() != mount {
 			return
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 )
 
@@ -153,7 +154,7 @@ func waitForRemount(ctx context.Context, mounts func() int64) (mount int64) {
 	if mounts == nil {
 		return 0
 	}
-	for mount = mounts(); mount%2 == 1 && fault.Sleep(ctx, time.Millisecond); mount = mounts() {
+	for mount = mounts(); mount%2 == 1 && clock.Sleep(ctx, time.Millisecond); mount = mounts() {
 	}
 	return mount
 }
@@ -452,7 +453,7 @@ func (p *diskProber) waitInterval(ctx context.Context) {
 		p.mu.Lock()
 		left := p.interval - time.Since(begun)
 		p.mu.Unlock()
-		if left <= 0 || !fault.Sleep(ctx, min(left, slowProbeInterval)) {
+		if left <= 0 || !clock.Sleep(ctx, min(left, slowProbeInterval)) {
 			return
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -24,13 +25,13 @@ func judgeSpace(s spaceSamples, _ fault.Dose) (fault.Reading, fault.Answer, erro
 	var found fault.Findings
 	switch {
 	case s.Baseline <= s.Requested:
-		found.NoEffect(run.CauseLimitNotReached, "only %s were free before the fault", formatMegabytes(s.Baseline))
+		found.NoEffect(run.CauseLimitNotReached, "only %s were free before the fault", formatSpace(s.Baseline))
 	case s.maxFree() > s.Requested:
 		found.Mismatch("more space is free than requested")
 	}
 
-	summary := fmt.Sprintf("statfs reports %s free (requested %s); baseline %s", formatMegabytes(s.maxFree()),
-		formatMegabytes(s.Requested), formatMegabytes(s.Baseline))
+	summary := fmt.Sprintf("statfs reports %s free (requested %s); baseline %s", formatSpace(s.maxFree()),
+		formatSpace(s.Requested), formatSpace(s.Baseline))
 	return found.Answer(map[string]any{"free_bytes": s.maxFree(), "n": len(s.Free)}, summary)
 }
 
@@ -38,9 +39,9 @@ func judgeSpace(s spaceSamples, _ fault.Dose) (fault.Reading, fault.Answer, erro
 func judgeSpaceHeal(s spaceSamples) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{"free_bytes": s.minFree()}
 	if s.minFree() <= s.Requested && s.Baseline > s.Requested {
-		return fault.AnswerNo(values, "only %s are free", formatMegabytes(s.minFree()))
+		return fault.AnswerNo(values, "only %s are free", formatSpace(s.minFree()))
 	}
-	return fault.AnswerYes(values, "%s are free", formatMegabytes(s.minFree()))
+	return fault.AnswerYes(values, "%s are free", formatSpace(s.minFree()))
 }
 
-func formatMegabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+func formatSpace(bytes int64) string { return quantity.Bytes(float64(bytes)) }

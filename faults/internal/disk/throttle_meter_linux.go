@@ -12,6 +12,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/cgroup"
 )
@@ -150,7 +151,7 @@ func (m *throttleMeter) observe(ctx context.Context) (err error) {
 			}
 		}
 
-		isActive = fault.Sleep(ctx, throttleSlice)
+		isActive = clock.Sleep(ctx, throttleSlice)
 		if err := m.addOwnIO(counters); err != nil {
 			return err
 		}
@@ -192,7 +193,7 @@ func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 	}
 
 	s := rateSample{rateLimit: m.rateLimit}
-	for time.Since(from) < m.busyDuration && fault.Sleep(ctx, raisedPollInterval) {
+	for time.Since(from) < m.busyDuration && clock.Sleep(ctx, raisedPollInterval) {
 		var err error
 		if s.Rate, err = m.peakRateIn(fault.Spans{{From: from, To: time.Now()}}); err != nil {
 			return fault.Reading{}, fault.Answer{}, err

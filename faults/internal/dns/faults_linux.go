@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/sys/nameserver"
 )
@@ -120,7 +121,7 @@ func startChangingRecord(ctx context.Context, _ *Bench, n *cluster.Node) (stop f
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for addr := netip.AddrFrom4([4]byte{127, 1, 0, 1}); fault.Sleep(ctx, singleQueryInterval); addr = addr.Next() {
+		for addr := netip.AddrFrom4([4]byte{127, 1, 0, 1}); clock.Sleep(ctx, singleQueryInterval); addr = addr.Next() {
 			server.SetZone(append(zone, nameserver.Host{Addr: addr, Names: []string{"calibration.test"}}))
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/sys/nameserver"
 )
@@ -181,7 +182,7 @@ func (m *dnsMeter) sendQueries(ctx context.Context) error {
 			return err
 		}
 		m.queriesSent += count
-		fault.Sleep(ctx, interval)
+		clock.Sleep(ctx, interval)
 	}
 	return nil
 }
@@ -245,10 +246,10 @@ func (m *dnsMeter) runHealthRound(ctx context.Context, count int) (round int, er
 				}
 			}
 		}
-		fault.Sleep(ctx, time.Millisecond)
+		clock.Sleep(ctx, time.Millisecond)
 	}
 	for _, s := range m.nodeStates {
-		for slices.ContainsFunc(s.lookupsInRound(round), lookup.isPending) && fault.Sleep(ctx, burstInterval) {
+		for slices.ContainsFunc(s.lookupsInRound(round), lookup.isPending) && clock.Sleep(ctx, burstInterval) {
 		}
 	}
 	return round, nil

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"brownout/internal/clock"
 )
 
 type fastModeContextKey struct{}
@@ -41,10 +43,10 @@ func IsFastMode(ctx context.Context) bool { return ctx.Value(fastModeContextKey{
 // [WithFastMode], it stops waiting as soon as enough reports true.
 func WaitForSamples(ctx context.Context, d time.Duration, enough func() bool) bool {
 	if !IsFastMode(ctx) {
-		return Sleep(ctx, d)
+		return clock.Sleep(ctx, d)
 	}
 	const poll = 2 * time.Millisecond
-	for began := time.Now(); !enough() && time.Since(began) < d && Sleep(ctx, poll); {
+	for began := time.Now(); !enough() && time.Since(began) < d && clock.Sleep(ctx, poll); {
 	}
 	return ctx.Err() == nil
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"brownout/internal/clock"
 )
 
 // A RequestLedger combines concurrent faults on the same place. A place is identified by a key of type K, such as a
@@ -110,7 +112,7 @@ func (l *RequestLedger[K, V]) remove(ctx context.Context, id int, places []K) er
 // nothing if there are none.
 func (l *RequestLedger[K, V]) Again(ctx context.Context, k K) error {
 	for !l.mu.TryLock() { // poll, so that ctx can end the wait while a slow Apply holds the lock
-		if !Sleep(ctx, lockPollInterval) {
+		if !clock.Sleep(ctx, lockPollInterval) {
 			return ctx.Err()
 		}
 	}
@@ -243,6 +245,6 @@ func (i *ledgerInjection[K, V]) Pulse(ctx context.Context, d Dose, onStart func(
 		return err
 	}
 	onStart()
-	Sleep(ctx, d.Duration("length"))
+	clock.Sleep(ctx, d.Duration("length"))
 	return i.Heal(context.WithoutCancel(ctx))
 }

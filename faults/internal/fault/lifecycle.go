@@ -27,21 +27,6 @@ func NewFinalError(err error) error { return &FinalError{err} }
 
 func (e *FinalError) Unwrap() error { return e.error }
 
-// Sleep waits for d, and returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // An UndoDetector checks at any time, from kernel state, whether a fault is still active or has been reverted. A meter
 // implements it if its probe is too intrusive to repeat, so that a fault that is reverted after the measurement does
 // not count as verified. An injection implements it if it depends on helper processes, which may exit or be starved.

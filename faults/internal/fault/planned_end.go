@@ -35,9 +35,9 @@ func IsEnding(ctx context.Context, interval time.Duration) bool {
 // AwaitRepetition waits for the next repetition of a periodic fault, and returns false if ctx ends first. A repetition
 // that is due at the fault's end would race with the heal, so it waits until the heal ends ctx or is postponed.
 func AwaitRepetition(ctx context.Context, due time.Time, interval time.Duration) bool {
-	isActive := Sleep(ctx, time.Until(due))
+	isActive := clock.Sleep(ctx, time.Until(due))
 	for isActive && IsEnding(ctx, interval) {
-		isActive = Sleep(ctx, maxEndMargin)
+		isActive = clock.Sleep(ctx, maxEndMargin)
 	}
 	return isActive
 }

@@ -9,6 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 )
 
@@ -37,7 +38,7 @@ func retry(ctx context.Context, what string, try func() error) error {
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if !fault.Sleep(ctx, pause) {
+		if !clock.Sleep(ctx, pause) {
 			return &fault.InconclusiveError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), oneLineMessage(last))}
 		}
 	}
@@ -55,7 +56,7 @@ func forEachNode(
 	}
 	for i, n := range nodes {
 		if i > 0 {
-			fault.Sleep(ctx, f.Params.Duration("pause"))
+			clock.Sleep(ctx, f.Params.Duration("pause"))
 		}
 		if ctx.Err() != nil {
 			return &fault.InconclusiveError{Why: "the run ended before " + n.Name()}

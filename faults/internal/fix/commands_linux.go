@@ -8,6 +8,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 )
 
@@ -99,7 +100,7 @@ func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, runOn, af
 	return retry(ctx, "verify on "+runOn.Name(), func() error {
 		r, err := runOn.Poll(ctx, expandCommand(b, f.Commands.Verify, runOn, affectedNode)...)
 		if err == nil && r.Code != 0 {
-			fault.Sleep(ctx, 2*maxRetryInterval) // poll less often, since each attempt starts a process
+			clock.Sleep(ctx, 2*maxRetryInterval) // poll less often, since each attempt starts a process
 			err = fmt.Errorf("exit code %d%s", r.Code, outputTail(r))
 		}
 		return err

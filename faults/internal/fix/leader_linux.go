@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/seed"
@@ -47,7 +48,7 @@ func awaitRoleOf(ctx context.Context, b *fault.Bench, node string) []cluster.Sta
 	for {
 		statuses := b.Statuses(ctx)
 		isKnown := !slices.ContainsFunc(statuses, isSilent) || shardsLedBy(statuses, node) != nil
-		if isKnown || !fault.Sleep(ctx, interval) {
+		if isKnown || !clock.Sleep(ctx, interval) {
 			return statuses
 		}
 	}

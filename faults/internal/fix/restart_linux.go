@@ -17,6 +17,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 )
 
@@ -189,7 +190,7 @@ func stopAndStart(ctx context.Context, b *fault.Bench, n *cluster.Node, grace ti
 		if n.Lives() > startCount && !faults.Downs.IsKeptDown(n.Name()) {
 			return forced, nil
 		}
-		if !fault.Sleep(ctx, pollInterval) {
+		if !clock.Sleep(ctx, pollInterval) {
 			return forced, &fault.InconclusiveError{Why: "a fault keeps the node down"}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/stats"
 )
 
@@ -56,7 +57,7 @@ func (m *Monitor) poll(ctx context.Context, isAlive func() bool) {
 		m.trackAbsence(absent, !present)
 		absent = !present
 		// back off when sampling is slow, as with many threads
-		if !fault.Sleep(ctx, max(m.interval, min(time.Since(began), 4*m.interval))) {
+		if !clock.Sleep(ctx, max(m.interval, min(time.Since(began), 4*m.interval))) {
 			return
 		}
 	}
@@ -120,7 +121,7 @@ func (m *Monitor) State(since time.Time) (gaps []Gap, typical time.Duration, las
 // AwaitSignalAfter waits up to about 25 ms for the node's first liveness signal after a pause that finished at end.
 func (m *Monitor) AwaitSignalAfter(ctx context.Context, end time.Time) {
 	for range 25 {
-		if _, _, last := m.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
+		if _, _, last := m.State(end); !last.Before(end) || !clock.Sleep(ctx, time.Millisecond) {
 			return
 		}
 	}
@@ -213,7 +214,7 @@ func (m *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 		return ""
 	}
 	since := time.Now()
-	if !fault.Sleep(ctx, min(interval+length, fault.RecurrenceTimeout)) {
+	if !clock.Sleep(ctx, min(interval+length, fault.RecurrenceTimeout)) {
 		return ""
 	}
 	return describeRelapse(m.sampleSince(since), length)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // PingSignal considers a node alive while it replies to liveness requests; see [cluster.Pinger]. The requests are sent
@@ -50,7 +50,7 @@ func watchPings(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Mon
 			pingUntilClosed(ctx, conn, n, request, m)
 			conn.Close()
 		}
-		fault.Sleep(ctx, m.interval)
+		clock.Sleep(ctx, m.interval)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
@@ -168,7 +169,7 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 	limit, err := setLimitNearUsage(ctx, g, 0)
 	// Keep lowering the limit for a moment: memory that one process frees now would let others allocate.
 	for until := time.Now().Add(stallOnsetTimeout); err == nil && time.Now().Before(until) &&
-		fault.Sleep(ctx, time.Millisecond); {
+		clock.Sleep(ctx, time.Millisecond); {
 		m, readErr := g.Memory()
 		if readErr != nil || m.UnderOOM {
 			return readErr
@@ -324,7 +325,7 @@ func (p *pressureInjection) stopLoad() {
 // keepAdjustingLimits keeps each node's limit at its unreclaimable usage plus the headroom, until ctx ends. It restarts
 // the load processes if one of them was killed.
 func (p *pressureInjection) keepAdjustingLimits(ctx context.Context, nodes []string) {
-	for fault.Sleep(ctx, limitUpdateInterval) {
+	for clock.Sleep(ctx, limitUpdateInterval) {
 		// The ledger has the current headroom, even during a Set. If the kernel refuses a limit, the previous one stays.
 		_ = p.b.requests.ApplyCurrentState(ctx, nodes)
 

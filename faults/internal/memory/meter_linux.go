@@ -9,6 +9,7 @@ import (
 	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/process"
+	"brownout/internal/clock"
 	"brownout/internal/sys/cgroup"
 )
 
@@ -94,7 +95,7 @@ const usagePollInterval = 50 * time.Millisecond
 
 func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limit = requestedLimit(d)
-	for isActive := true; isActive; isActive = fault.Sleep(ctx, usagePollInterval) {
+	for isActive := true; isActive; isActive = clock.Sleep(ctx, usagePollInterval) {
 		samples, err := m.poll()
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -192,7 +193,7 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		}
 	}
 	settledAt := time.Now().Add(limitUpdateInterval) // the load process has to fill the headroom first
-	for fault.Sleep(ctx, headroomPollInterval) {
+	for clock.Sleep(ctx, headroomPollInterval) {
 		for i, n := range m.nodes {
 			now, err := n.Group().Memory()
 			if err != nil {
@@ -245,7 +246,7 @@ func (m *pressureMeter) sampleHeal(ctx context.Context, n *cluster.Node) (pressu
 	if err != nil {
 		return pressureHealSample{}, err
 	}
-	fault.Sleep(ctx, liveness.WatchTimeAfterHeal/2)
+	clock.Sleep(ctx, liveness.WatchTimeAfterHeal/2)
 	after, err := sampleMemory(n)
 	if err != nil {
 		return pressureHealSample{}, err

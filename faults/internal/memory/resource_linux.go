@@ -8,6 +8,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 )
 
@@ -89,7 +90,7 @@ func (m *resourceMeter) fillPageCache(ctx context.Context, n *cluster.Node) (pea
 	last := time.Now()
 	end := time.Now().Add(fillTimeoutFor(n))
 	for (peak < minPeak || time.Since(last) < fillSettleTime) && time.Now().Before(end) {
-		if !fault.Sleep(ctx, fillPollInterval) {
+		if !clock.Sleep(ctx, fillPollInterval) {
 			return peak, ctx.Err()
 		}
 		now, err := n.Group().Memory()

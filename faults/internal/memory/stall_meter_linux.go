@@ -13,6 +13,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -129,7 +130,7 @@ func (p *stallProbe) lastStallEnd(minLength time.Duration) time.Time {
 // report a stall that has just ended.
 func (p *stallProbe) awaitStall(ctx context.Context, from int64, minLength time.Duration) {
 	for range 25 {
-		if p.stallsSince(from, minLength) != nil || !p.process.Alive() || !fault.Sleep(ctx, time.Millisecond) {
+		if p.stallsSince(from, minLength) != nil || !p.process.Alive() || !clock.Sleep(ctx, time.Millisecond) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"brownout/faults/internal/cpu"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 )
 
@@ -122,7 +123,7 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	if m.startUsage == nil {
-		fault.Sleep(ctx, neighbourStartupTime)
+		clock.Sleep(ctx, neighbourStartupTime)
 		if m.startUsage, err = m.readUsage(); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/seed"
@@ -182,7 +183,7 @@ func (n *Nemesis) pollActionSelection(ctx context.Context, a plan.Action, out ch
 		case <-ctx.Done():
 			return
 		}
-		if (watchErr == nil && actionErr == nil && !mayMove) || !fault.Sleep(ctx, rolePollInterval) {
+		if (watchErr == nil && actionErr == nil && !mayMove) || !clock.Sleep(ctx, rolePollInterval) {
 			return
 		}
 	}

@@ -54,10 +54,10 @@ func (e *triggeringEnv) ApplyFix(ctx context.Context, f plan.Fix, _ []string) (f
 		e.record("n1 is not queried")
 	}
 	if f.ID == e.causedBy {
-		fault.Sleep(ctx, time.Millisecond)
+		clock.Sleep(ctx, time.Millisecond)
 		e.causeEvent("n1")
 	}
-	fault.Sleep(ctx, e.actionTime)
+	clock.Sleep(ctx, e.actionTime)
 	return func(context.Context) (fault.Reading, fault.Answer, error) { return fault.AnswerYes(nil, "done") }, nil
 }
 

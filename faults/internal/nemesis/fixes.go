@@ -12,6 +12,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/seed"
@@ -149,7 +150,7 @@ func (n *Nemesis) selectFixNodes(ctx context.Context, x *fixRun, timeout time.Du
 		if err == nil || x.On == "" {
 			return err
 		}
-		if n.clock.Now() > deadline || !fault.Sleep(ctx, rolePollInterval/4) {
+		if n.clock.Now() > deadline || !clock.Sleep(ctx, rolePollInterval/4) {
 			return err
 		}
 	}
@@ -285,7 +286,7 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.VerifyFunc, 
 			ctx, cancelAtEnd = l.timeline.Until(ctx, func() time.Duration { return l.timeline.At(l.End) - healMargin })
 			defer cancelAtEnd()
 		}
-		fault.Sleep(ctx, settleTime)
+		clock.Sleep(ctx, settleTime)
 		return g.Raised(ctx, params)
 	}, nil
 }

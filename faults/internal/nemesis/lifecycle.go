@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -367,7 +368,7 @@ func (n *Nemesis) heal(runCtx context.Context, inj fault.Injection) (err error) 
 		defer context.AfterFunc(runCtx, func() { time.AfterFunc(cancelledHealTimeout, cancel) })()
 	}
 	for range maxHealAttempts {
-		if err = inj.Heal(ctx); err == nil || !fault.Sleep(ctx, settleTime) {
+		if err = inj.Heal(ctx); err == nil || !clock.Sleep(ctx, settleTime) {
 			break
 		}
 	}

@@ -150,7 +150,7 @@ func (m *fakeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if m.faultIsActive() {
 		m.env.logf("the baseline is not healthy")
 	}
-	fault.Sleep(ctx, 300*time.Millisecond)
+	clock.Sleep(ctx, 300*time.Millisecond)
 	return fault.Reading{}, ctx.Err()
 }
 

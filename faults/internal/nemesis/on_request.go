@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -158,7 +159,7 @@ func (n *Nemesis) Await(ctx context.Context, id string) (State, error) {
 		if isInPlace || isJudged || hasEnded {
 			return s, nil
 		}
-		if !fault.Sleep(ctx, requestPollInterval) {
+		if !clock.Sleep(ctx, requestPollInterval) {
 			return s, nil
 		}
 	}
@@ -190,7 +191,7 @@ func (n *Nemesis) Remove(ctx context.Context, id string) error {
 			return nil
 		case isGone:
 			return err
-		case !fault.Sleep(ctx, requestPollInterval):
+		case !clock.Sleep(ctx, requestPollInterval):
 			return ctx.Err()
 		}
 	}

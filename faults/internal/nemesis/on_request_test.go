@@ -110,7 +110,7 @@ func TestAwaitReturnsOnceTheOutcomeIsKnown(t *testing.T) {
 					t.Errorf("while active: %+v", s)
 				}
 
-				fault.Sleep(t.Context(), 10*second)
+				clock.Sleep(t.Context(), 10*second)
 				r.must(r.Remove(t.Context(), id))
 				if s := r.awaitWithin(id, time.Millisecond); s.Bit != tt.final || s.AwaitsLoad {
 					t.Errorf("after its end: %+v", s)
@@ -124,7 +124,7 @@ func TestEarlyRemovalIsNoMismatch(t *testing.T) {
 	withRequester(t, func(t *testing.T, r *requester) {
 		r.measureWith(func(f *fault.Findings, _ int) { f.Mismatch("wrong") })
 		id := r.addDelay("", time.Minute)
-		fault.Sleep(t.Context(), second/10)
+		clock.Sleep(t.Context(), second/10)
 		r.must(r.Remove(t.Context(), id))
 		if s := r.awaitWithin(id, second); s.Bit != run.EffectUnmeasured || !strings.Contains(s.Why, `"wait"`) {
 			t.Errorf("state = %+v", s)
@@ -156,7 +156,7 @@ func TestOverlappingFaultsAreRemovedInAnyOrder(t *testing.T) {
 			}
 
 			ids = append(ids, r.addDelay(order[0], 0))
-			fault.Sleep(t.Context(), time.Minute)
+			clock.Sleep(t.Context(), time.Minute)
 			r.must(r.RemoveAll())
 			for _, id := range ids {
 				if events := r.recorder.summaries(id); !strings.HasSuffix(events[len(events)-1], "verified yes") {

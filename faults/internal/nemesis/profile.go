@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -189,7 +190,7 @@ type offPeriodCounts struct {
 // checkPeriod uses the meter to find out whether the fault is inactive during one off period, and counts the result.
 // The period ends with ctx.
 func (c *offPeriodCounts) checkPeriod(ctx context.Context, m fault.Meter) {
-	if !fault.Sleep(ctx, settleTime) {
+	if !clock.Sleep(ctx, settleTime) {
 		return
 	}
 	_, answer, err := m.Healed(ctx)

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -86,7 +87,7 @@ type lateSamplingMeter struct{ *fakeMeter }
 
 func (m lateSamplingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	fault.Sleep(context.WithoutCancel(ctx), meterGracePeriod)
+	clock.Sleep(context.WithoutCancel(ctx), meterGracePeriod)
 	return fault.Reading{}, fault.Answer{Yes: m.faultIsActive(), Why: "looked last"}, nil
 }
 
@@ -118,7 +119,7 @@ func TestFailedSeverityChangeIsReported(t *testing.T) {
 		synctest.Wait()
 		f := diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5})
 		go func() {
-			fault.Sleep(t.Context(), 3*second+second/2) // an off period of the profile
+			clock.Sleep(t.Context(), 3*second+second/2) // an off period of the profile
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.injectErr = context.DeadlineExceeded

@@ -9,6 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/seed"
 )
 
@@ -125,7 +126,7 @@ func (n *Nemesis) resolvePlacement(ctx context.Context, l *faultRun, deadline du
 		if n.clock.Now() > deadline() {
 			return nil, fmt.Errorf("select %s: %w", describeSelectors(l.Fault), err)
 		}
-		if !fault.Sleep(ctx, rolePollInterval/4) {
+		if !clock.Sleep(ctx, rolePollInterval/4) {
 			return nil, ctx.Err()
 		}
 	}

@@ -120,7 +120,7 @@ func (n *Nemesis) describeTriggerFiredSince(since int64, nodes []string) (by str
 
 // cancelOnCrash calls cancel once a triggered fault has crashed one of the nodes since the given time.
 func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseFunc, since int64, nodes []string) {
-	for fault.Sleep(ctx, crashPollInterval) {
+	for clock.Sleep(ctx, crashPollInterval) {
 		if _, crash := n.describeTriggerFiredSince(since, nodes); crash {
 			cancel(errors.New("the node crashed"))
 		}
@@ -154,7 +154,7 @@ func (w *triggerWatch) awaitDelay(ctx context.Context, t *plan.Trigger) bool {
 		return true
 	}
 	w.release("")
-	return fault.Sleep(ctx, t.Delay)
+	return clock.Sleep(ctx, t.Delay)
 }
 
 // armTrigger arms a fault's trigger on nodes. The caller must release the watch even after an error.
@@ -186,7 +186,7 @@ func (n *Nemesis) armTrigger(ctx context.Context, f plan.Fault, nodes []string) 
 			case <-held:
 			case <-live.Done():
 			}
-			if fault.Sleep(live, maxNodeBlockTime) {
+			if clock.Sleep(live, maxNodeBlockTime) {
 				w.blockTimedOut.Store(true)
 				release()
 			}
@@ -242,7 +242,7 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 		<-l.injectionDone
 		// A rolling restart has no common time of restart, and kills its nodes after the injection has returned.
 		if l.progress.crashesNode && kind.Instant && !restartsNodes(l.Fault) {
-			fault.Sleep(ctx, killNodeBlockTime)
+			clock.Sleep(ctx, killNodeBlockTime)
 		}
 		w.release("")
 	}()
@@ -372,7 +372,7 @@ func (n *Nemesis) awaitSelection(
 		if err1 == nil && err2 == nil && !dependsOnRoles(f) && !dependsOnRoles(plan.Fault{On: f.When.On}) {
 			<-ctx.Done()
 		}
-		if !fault.Sleep(ctx, rolePollInterval) {
+		if !clock.Sleep(ctx, rolePollInterval) {
 			return nil, nil
 		}
 	}

@@ -49,7 +49,7 @@ func TestSlowInjectionDoesNotShortenATriggeredFaultInFastMode(t *testing.T) {
 				// Inject holds the lock, and a mutex does not let the fake clock advance.
 				env.mu.Unlock()
 				defer env.mu.Lock()
-				fault.Sleep(t.Context(), 900*time.Millisecond)
+				clock.Sleep(t.Context(), 900*time.Millisecond)
 				return i
 			}
 			events := make(chan run.Event, 100)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -63,9 +64,9 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, at.Add(-min(healMargin, time.Until(at)/4)))
 		defer cancel()
-		fault.Sleep(ctx, min(settle, time.Until(at)/4))
+		clock.Sleep(ctx, min(settle, time.Until(at)/4))
 	} else {
-		fault.Sleep(ctx, settle)
+		clock.Sleep(ctx, settle)
 	}
 	var others []activeFault
 	var note string
@@ -100,7 +101,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 				}
 				continue
 			}
-			fault.Sleep(profileWindow, settleTime)
+			clock.Sleep(profileWindow, settleTime)
 			window, cancel = profileWindow, func(undisturbed context.CancelFunc) context.CancelFunc {
 				return func() { endWindow(); undisturbed() }
 			}(cancel)
@@ -119,7 +120,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 			if obs.effect == run.EffectVerified && !l.canRefute(ctx, r, windowStart) {
 				r, answer = fault.Reading{Values: obs.values}, fault.Answer{Yes: true, Why: strings.TrimSuffix(obs.why, note)}
 			} else if r.LacksOnlyLoad && early { // the user may send load later
-				fault.Sleep(ctx, verifyRetryInterval)
+				clock.Sleep(ctx, verifyRetryInterval)
 				early = false
 			}
 		}
@@ -159,7 +160,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		if err == nil {
 			lastMeasuredAt = time.Now()
 		} else if early && obs.effect == run.EffectVerified { // the meter failed early: measure again after a pause
-			early = !fault.Sleep(ctx, verifyRetryInterval)
+			early = !clock.Sleep(ctx, verifyRetryInterval)
 		}
 		// A fault may end while its meter is still busy with an interim result, which has then missed the end.
 		needsEnd := a.readsEnforcer() || ((endsItself(l.Fault) || l.onRequest) && obs.effect != run.EffectVerified)
@@ -326,7 +327,7 @@ func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end 
 	if a.roleHolders == nil {
 		return false
 	}
-	for fault.Sleep(ctx, rolePollInterval) {
+	for clock.Sleep(ctx, rolePollInterval) {
 		changes := describeRoleChanges(a.roleHolders, n.env.Statuses(ctx))
 		if changes == "" || ctx.Err() != nil {
 			continue
@@ -438,7 +439,7 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 				}
 			}
 		}
-		if e.Healed == run.HealedYes || isFinal || !fault.Sleep(verifyCtx, verifyRetryInterval) {
+		if e.Healed == run.HealedYes || isFinal || !clock.Sleep(verifyCtx, verifyRetryInterval) {
 			e.T = n.now()
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 const (
@@ -64,7 +65,7 @@ func (n *Nemesis) startWatchdog(ctx context.Context, l *faultRun, a *placement, 
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for revertedChecks := 0; fault.Sleep(ctx, cmp.Or(n.WatchInterval, fault.WatchInterval)); {
+		for revertedChecks := 0; clock.Sleep(ctx, cmp.Or(n.WatchInterval, fault.WatchInterval)); {
 			params := l.Params
 			if profiled != nil {
 				var ok bool

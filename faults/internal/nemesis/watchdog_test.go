@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -219,7 +220,7 @@ type recurringFaultMeter struct {
 }
 
 func (m *recurringFaultMeter) Relapse(ctx context.Context) string {
-	if fault.Sleep(ctx, second); time.Now().Before(m.recursUntil) {
+	if clock.Sleep(ctx, second); time.Now().Before(m.recursUntil) {
 		return "it came again"
 	}
 	return ""

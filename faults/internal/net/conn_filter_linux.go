@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"
 )
@@ -170,7 +171,7 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 	var sampling sync.WaitGroup
 	if m.idleTimeout > 0 || d.Has("every_ns") { // such faults also drop connections that are opened later
 		sampling.Go(func() {
-			for m.maxMatchingConns == 0 && fault.Sleep(ctx, fault.WatchInterval) {
+			for m.maxMatchingConns == 0 && clock.Sleep(ctx, fault.WatchInterval) {
 				m.updateMaxMatchingConns()
 			}
 		})

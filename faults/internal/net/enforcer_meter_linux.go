@@ -9,6 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/bpf"
@@ -143,7 +144,7 @@ func (m *enforcerMeter) collect(ctx context.Context, requested wire.Impairment) 
 	}
 
 	err := m.readLinks(ctx, requested)
-	for m.effect == effectLimited && err == nil && fault.Sleep(ctx, usageInterval) {
+	for m.effect == effectLimited && err == nil && clock.Sleep(ctx, usageInterval) {
 		if needsTallies := m.trace != nil || m.filter != (wire.Filter{}); needsTallies {
 			err = m.readLinks(ctx, requested)
 			continue

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/stats"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/stamp"
@@ -61,7 +62,7 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return r, err
 	}
 	m.probes.startSparse()
-	fault.Sleep(ctx, baselineDuration)
+	clock.Sleep(ctx, baselineDuration)
 	for i := range m.links {
 		probes := m.probes.completedIn(i, fault.Spans{{To: time.Now()}}, 0)
 		m.baselineDelays = append(m.baselineDelays, stats.Quantile(probeDelays(probes), 0.5))
@@ -116,7 +117,7 @@ func (m *floodMeter) measureCapacity(ctx context.Context, trains *prober, i int)
 				}
 				break
 			}
-			if time.Now().After(end) || !fault.Sleep(ctx, time.Millisecond) {
+			if time.Now().After(end) || !clock.Sleep(ctx, time.Millisecond) {
 				break
 			}
 		}
@@ -198,7 +199,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	from := time.Now()
-	fault.Sleep(ctx, healCheckDuration)
+	clock.Sleep(ctx, healCheckDuration)
 	after, err := m.receivedBits()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err

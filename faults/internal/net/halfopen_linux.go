@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 func (b *Bench) probeSwitch(ctx context.Context) error { return network.ProbeSwitch(ctx) }
@@ -153,7 +154,7 @@ func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err erro
 
 // dialLoop repeatedly tries to open a new connection on l and records the results, until ctx ends.
 func (m *halfOpenMeter) dialLoop(ctx context.Context, l fault.Link) {
-	for fault.Sleep(ctx, dialInterval) {
+	for clock.Sleep(ctx, dialInterval) {
 		d := dialAttempt{from: time.Now(), link: l}
 		f, err := m.openQuietConn(ctx, l)
 		f.close()

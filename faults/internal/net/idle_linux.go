@@ -8,6 +8,7 @@ import (
 
 	"brownout/cluster/network"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // idlePollInterval returns the interval at which connections are checked for being idle. A connection is dropped at
@@ -105,7 +106,7 @@ func (d *idleConnDropper) run(ctx context.Context) {
 				delete(table, c.Cookie) // either the connection has closed, or the meter will report that it survived
 			}
 		}
-		if !fault.Sleep(ctx, idlePollInterval(idle)) {
+		if !clock.Sleep(ctx, idlePollInterval(idle)) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // An idleMeter verifies that silent probe connections are dropped: first a connection that was opened before the fault,
@@ -76,7 +77,7 @@ func (m *idleMeter) isDropped(f *quietConn) bool {
 }
 
 func (m *idleMeter) runProbeLoop(ctx context.Context, l fault.Link, p *silentProbe) {
-	for fault.Sleep(ctx, m.silenceTime()+m.b.linkDelay(l)) {
+	for clock.Sleep(ctx, m.silenceTime()+m.b.linkDelay(l)) {
 		switch {
 		case p.current == nil:
 		case m.isDropped(p.current):
@@ -129,7 +130,7 @@ func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 
 // Relapse waits for one more idle timeout, unless that is too long, and checks that the silent connections survive it.
 func (m *idleMeter) Relapse(ctx context.Context) string {
-	if m.silenceTime() > fault.RecurrenceTimeout || !fault.Sleep(ctx, m.silenceTime()) {
+	if m.silenceTime() > fault.RecurrenceTimeout || !clock.Sleep(ctx, m.silenceTime()) {
 		return ""
 	}
 	for i, p := range m.silentProbes {

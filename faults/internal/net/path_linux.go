@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/stats"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/stamp"
@@ -90,7 +91,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 				p.send(n%2, probeSize, 1)
 			}
 		})
-		if !fault.Sleep(ctx, opt.Ping) {
+		if !clock.Sleep(ctx, opt.Ping) {
 			return nil, ctx.Err()
 		}
 		p.awaitInFlight(ctx)
@@ -120,7 +121,7 @@ func (p *prober) awaitInFlight(ctx context.Context) {
 	const quietTimeout = 300 * time.Millisecond
 	last := -1
 	at := time.Now()
-	for time.Since(at) < quietTimeout && fault.Sleep(ctx, probeReadInterval) {
+	for time.Since(at) < quietTimeout && clock.Sleep(ctx, probeReadInterval) {
 		p.read()
 		p.mu.Lock()
 		arrived := 0

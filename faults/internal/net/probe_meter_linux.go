@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/stats"
 	"brownout/internal/wire"
 )
@@ -73,7 +74,7 @@ func (m *probeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 			return fault.Reading{}, err
 		}
 	}
-	fault.Sleep(ctx, baselineDuration)
+	clock.Sleep(ctx, baselineDuration)
 
 	m.hostDelay = stats.Quantile(m.sample(from).Streams[0].addedDelays(), 0.5)
 	if m.requested.LossFirst > 0 { // these losses may be over before Measure begins
@@ -123,7 +124,7 @@ func (m *probeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 func (m *probeMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	threeTrains := time.Duration(minProbes / m.shape.TrainsPerSecond * float64(time.Second))
-	fault.Sleep(ctx, max(healCheckDuration, threeTrains)+arrivalTimeout+m.b.linkDelay(m.links[0]))
+	clock.Sleep(ctx, max(healCheckDuration, threeTrains)+arrivalTimeout+m.b.linkDelay(m.links[0]))
 	return fault.JudgeHeal(judgeProbesHeal, m.sample(from))
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 )
 
@@ -55,7 +56,7 @@ func (p rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 		return nil, err
 	}
 	return startLoopInjection(ctx, limit.Heal, func(ctx context.Context) {
-		for _, end := trace.At(0); fault.Sleep(ctx, end-time.Since(began)); {
+		for _, end := trace.At(0); clock.Sleep(ctx, end-time.Since(began)); {
 			var step plan.RateStep
 			step, end = trace.At(time.Since(began))
 			// the error can be ignored, because the meter detects a step that failed

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/tcpdiag"
 )
 
@@ -134,7 +135,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		m.observe(ctx)
 	} else { // a single reset has already happened, or is about to
 		for end := time.Now().Add(resetNoticeTimeout); time.Now().Before(end) && m.minClosedConns() == 0; {
-			fault.Sleep(context.WithoutCancel(ctx), tcpProbeRedialDelay)
+			clock.Sleep(context.WithoutCancel(ctx), tcpProbeRedialDelay)
 		}
 	}
 
@@ -166,7 +167,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 		return ""
 	}
 	from := time.Now()
-	fault.Sleep(ctx, min(m.interval, fault.RecurrenceTimeout))
+	clock.Sleep(ctx, min(m.interval, fault.RecurrenceTimeout))
 	for _, c := range m.conns.probes {
 		c.mu.Lock()
 		again := len(c.endings) > 0 && c.endings[len(c.endings)-1].At.After(from)
@@ -180,7 +181,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 
 func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	fault.Sleep(ctx, max(healCheckDuration, min(2*m.interval, time.Second)))
+	clock.Sleep(ctx, max(healCheckDuration, min(2*m.interval, time.Second)))
 	w := fault.Spans{{From: from, To: time.Now()}}
 
 	var conns []connSample

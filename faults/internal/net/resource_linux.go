@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/stamp"
 )
 
@@ -48,7 +49,7 @@ type topologyMeter struct {
 func (m *topologyMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 	if m.probes, err = newProber(m.b, m.links, stamp.Flow{}); err == nil {
 		m.probes.startSparse()
-		fault.Sleep(ctx, baselineDuration)
+		clock.Sleep(ctx, baselineDuration)
 	}
 	return fault.Reading{}, err
 }
@@ -67,7 +68,7 @@ func (m *topologyMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	timeout := delayDistribution(s.Requested)(1) + arrivalTimeout
 
 	wakeups := fault.StartWakeupProbe(true)
-	fault.Sleep(ctx, timeout)
+	clock.Sleep(ctx, timeout)
 	s.WakeupLatencies = wakeups.Stop()
 
 	sent := fault.Spans{{To: time.Now()}}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/netns"
 )
 
@@ -115,7 +116,7 @@ func (p *tcpProbe) run(ctx context.Context, ready func()) {
 	for ctx.Err() == nil {
 		near, far, err := p.connect(ctx)
 		if err != nil {
-			fault.Sleep(ctx, tcpProbeRedialDelay)
+			clock.Sleep(ctx, tcpProbeRedialDelay)
 			continue
 		}
 		p.mu.Lock()

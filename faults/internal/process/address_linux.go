@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/stamp"
 )
@@ -91,7 +92,7 @@ func countArrivals(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[net
 	got := map[netip.Addr]int{}
 	for left := addressReplyTimeout; left > 0 &&
 		got[addrs[len(addrs)-1]] < datagramsPerAddress; left -= time.Millisecond {
-		fault.Sleep(context.Background(), time.Millisecond)
+		clock.Sleep(context.Background(), time.Millisecond)
 		in.Receive(func(b []byte, _ time.Duration) {
 			addr, _ := netip.AddrFromSlice(b)
 			got[addr]++

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 )
 
@@ -53,7 +53,7 @@ func (w *downtimeWatcher) run(ctx context.Context) {
 	w.mu.Unlock()
 	// Until the node is restarted, a new child of init can only be an orphan that the old program forked late.
 	for !w.restartHasBegun() || !w.hasNewProcess() {
-		if !fault.Sleep(ctx, newProcessPollInterval) {
+		if !clock.Sleep(ctx, newProcessPollInterval) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // Resources returns the limit of open files that a node has without a fault.
@@ -37,7 +38,7 @@ func (m fileLimitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	s := m.sample()
 	// A node without a readiness probe may still be running its launcher, which has yet to set the limit.
 	for range maxLimitPolls {
-		if (len(s.HardLimits) > 0 && !s.exceedsLimit()) || !fault.Sleep(ctx, limitPollInterval) {
+		if (len(s.HardLimits) > 0 && !s.exceedsLimit()) || !clock.Sleep(ctx, limitPollInterval) {
 			break
 		}
 		s = m.sample()

@@ -9,6 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // A killProvider sends SIGKILL or SIGTERM to a node's processes, and later starts the node's program again.
@@ -110,7 +111,7 @@ func (b *Bench) newKillInjection(
 	go func() {
 		defer close(k.timerDone)
 		// If the start or the wait fails here, Heal repeats it and reports the error.
-		up := restartDelay > 0 && fault.Sleep(ctx, time.Until(killedAt.Add(restartDelay))) && keepDown.Heal(context.WithoutCancel(ctx)) == nil
+		up := restartDelay > 0 && clock.Sleep(ctx, time.Until(killedAt.Add(restartDelay))) && keepDown.Heal(context.WithoutCancel(ctx)) == nil
 		close(k.nodesStarted)
 		if up && k.waitUntilReady(ctx) == nil {
 			k.readyAt = time.Now()
@@ -183,7 +184,7 @@ func (b *Bench) WaitReadyAfterRestart(ctx context.Context, n *cluster.Node) erro
 	defer stop()
 	notMember := func() bool { return n.Membership() != cluster.Member }
 	go func() {
-		for !notMember() && fault.Sleep(ctx, 100*time.Millisecond) {
+		for !notMember() && clock.Sleep(ctx, 100*time.Millisecond) {
 		}
 		stop()
 	}()

@@ -9,6 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 )
 
 // respawnTimeout is how long a heal waits for the node to replace a killed process before it restarts the whole node.
@@ -78,7 +79,7 @@ func (k *namedKill) Heal(ctx context.Context) error {
 		if k.node.Outlived() {
 			k.stopKeepingSurvivors()
 		}
-		if !fault.Sleep(ctx, 5*time.Millisecond) {
+		if !clock.Sleep(ctx, 5*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/clock"
 	"brownout/internal/seed"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
@@ -226,7 +227,7 @@ func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough fun
 				errs = append(errs, err)
 				break
 			}
-			if !fault.Sleep(ctx, 100*time.Microsecond) {
+			if !clock.Sleep(ctx, 100*time.Microsecond) {
 				errs = append(errs, fmt.Errorf("wait for %v of %d: %w", sig, pid, ctx.Err()))
 				break
 			}

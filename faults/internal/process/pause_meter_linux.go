@@ -9,6 +9,7 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
+	"brownout/internal/clock"
 )
 
 // The settings for reading the runtime's GC statistics.
@@ -171,7 +172,7 @@ func (m *pauseMeter) measureOngoingPause(
 		if err == nil || !fault.WasRemoved(ctx) || time.Since(removedAt) > maxWait {
 			return reading, answer, err
 		}
-		fault.Sleep(context.WithoutCancel(ctx), time.Millisecond)
+		clock.Sleep(context.WithoutCancel(ctx), time.Millisecond)
 	}
 }
 
@@ -193,7 +194,7 @@ func (m *pauseMeter) awaitDueEnd(ctx context.Context, i int, end time.Time) {
 	for m.Length > 0 && time.Since(end) < maxWait {
 		_, _, lastSeen := m.NodeMonitors[i].State(end)
 		isDue := end.Sub(lastSeen) >= m.Length-tolerance
-		if !isDue || !fault.Sleep(ctx, time.Millisecond) {
+		if !isDue || !clock.Sleep(ctx, time.Millisecond) {
 			return
 		}
 	}
@@ -223,7 +224,7 @@ func (m *pauseMeter) samplePauses(ctx context.Context, i int, end time.Time) pau
 		n.GCPauses = gcStats.Since(m.baselineGC[i], m.minPause())
 		// The runtime records a pause only at the end of its GC cycle, so the latest pause may still be missing.
 		complete := !m.realGC || len(n.GCPauses) >= len(m.pausesOf(n))
-		if complete || try == gcStatsRetries || !fault.Sleep(ctx, gcStatsRetryInterval) {
+		if complete || try == gcStatsRetries || !clock.Sleep(ctx, gcStatsRetryInterval) {
 			break
 		}
 		gcStats, err = GCStatsOf(ctx, m.Nodes[i])

@@ -17,6 +17,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 )
 
@@ -46,7 +47,7 @@ func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose
 	r.cancel = cancel
 	go func() {
 		defer close(r.done)
-		if r.dataMode == dataOlder && !fault.Sleep(restartCtx, d.Duration("age")) {
+		if r.dataMode == dataOlder && !clock.Sleep(restartCtx, d.Duration("age")) {
 			return
 		}
 		for _, n := range nodes {
@@ -112,7 +113,7 @@ func (r *rollingRestart) restart(ctx context.Context, n *cluster.Node) (err erro
 			return err
 		}
 	}
-	fault.Sleep(ctx, r.downtime-time.Since(died)) // the time spent on the data counts towards the downtime
+	clock.Sleep(ctx, r.downtime-time.Since(died)) // the time spent on the data counts towards the downtime
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/proc"
 )
@@ -152,7 +153,7 @@ func (m *crashLoopMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.cancel = cancel
 	m.start = time.Now()
 	m.wg.Go(func() {
-		for fault.Sleep(own, crashPollInterval) {
+		for clock.Sleep(own, crashPollInterval) {
 			m.poll()
 		}
 	})
@@ -231,7 +232,7 @@ func (m *crashLoopMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 // Relapse waits until the next crash would have been due, and returns a reason if one still happens.
 func (m *crashLoopMeter) Relapse(ctx context.Context) string {
 	before := m.poll()
-	if !fault.Sleep(ctx, min(m.interval+liveness.WatchTimeAfterHeal, fault.RecurrenceTimeout)) {
+	if !clock.Sleep(ctx, min(m.interval+liveness.WatchTimeAfterHeal, fault.RecurrenceTimeout)) {
 		return ""
 	}
 	if more := m.poll() - before; more > 0 {

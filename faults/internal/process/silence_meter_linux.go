@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/netns"
 )
 
@@ -57,7 +58,7 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 				}
 				open = append(open, unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT})
 			}
-			if !fault.Sleep(ctx, synInterval) {
+			if !clock.Sleep(ctx, synInterval) {
 				return nil
 			}
 			if len(open) == 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/httpproxy"
 )
 
@@ -136,7 +137,7 @@ func (m *meter) startRound(ctx context.Context, duringFault bool) chan []linkRes
 func (m *meter) probeUntilConfirmed(ctx context.Context) {
 	for !m.confirmed {
 		if m.pending == nil {
-			if !fault.Sleep(ctx, m.pause) {
+			if !clock.Sleep(ctx, m.pause) {
 				return
 			}
 			m.pause = min(m.pause+roundPauseStep, maxRoundPause)

@@ -15,6 +15,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/sys/httpproxy"
 	"brownout/internal/sys/netns"
 )
@@ -211,7 +212,7 @@ func (r *probeRound) send(ctx context.Context, call httpproxy.Call, delay time.D
 		go func() {
 			select {
 			case <-arrived:
-				fault.Sleep(ctx, silenceTime+2*c.connectTime)
+				clock.Sleep(ctx, silenceTime+2*c.connectTime)
 				giveUp()
 			case <-ctx.Done():
 			}

@@ -14,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/kvserver"
 )
 
@@ -148,7 +149,7 @@ func (m *codecMeter) collectEntries(ctx context.Context) error {
 		c.stats = codecStats{}
 	}
 	for begun := time.Now(); ; {
-		if !fault.Sleep(ctx, codecPollInterval) {
+		if !clock.Sleep(ctx, codecPollInterval) {
 			return ctx.Err()
 		}
 		tooFew := ""
@@ -249,7 +250,7 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 
 	defer m.stopProbe()
 	began := time.Now()
-	for fault.Sleep(ctx, codecPollInterval) { // do not sample after ctx has ended, since the fault may be healed by then
+	for clock.Sleep(ctx, codecPollInterval) { // do not sample after ctx has ended, since the fault may be healed by then
 		for _, c := range m.nodes {
 			if err := m.sampleEntries(c); err != nil {
 				return fault.Reading{}, fault.Answer{}, err

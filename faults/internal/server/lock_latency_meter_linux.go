@@ -10,6 +10,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/stats"
 	"brownout/kvserver"
 )
@@ -45,7 +46,7 @@ func (m *lockLatencyMeter) Baseline(ctx context.Context) (_ fault.Reading, err e
 	}
 	from, locks, err := m.readLockMetrics(ctx)
 	for end := time.Now().Add(lockBaselineDuration); err == nil; {
-		if !fault.Sleep(ctx, lockBaselineDuration/4) {
+		if !clock.Sleep(ctx, lockBaselineDuration/4) {
 			err = ctx.Err()
 			break
 		}
@@ -148,12 +149,12 @@ func (m *lockLatencyMeter) Healed(ctx context.Context) (fault.Reading, fault.Ans
 
 	// With a long period, a short check could fall between two lock convoys.
 	if j, ok := m.evaluator.(convoyEvaluator); ok {
-		fault.Sleep(ctx, min(j.cycleTime(), fault.RecurrenceTimeout)-lockHealCheckDuration)
+		clock.Sleep(ctx, min(j.cycleTime(), fault.RecurrenceTimeout)-lockHealCheckDuration)
 	}
 
 	var all []lockSample
 	for range 5 { // it may take a while until a leader is elected and serves again
-		fault.Sleep(ctx, lockHealCheckDuration)
+		clock.Sleep(ctx, lockHealCheckDuration)
 		if all, err = m.sampleSince(ctx, from, locks); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}

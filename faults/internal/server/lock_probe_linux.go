@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
+	"brownout/internal/clock"
 	"brownout/kvserver/kvload"
 )
 
@@ -94,7 +94,7 @@ func (p *lockProbe) startLoop(
 			p.err = err
 			s.pendingSince = time.Time{}
 			p.mu.Unlock()
-			fault.Sleep(ctx, max(pause, 5*time.Millisecond))
+			clock.Sleep(ctx, max(pause, 5*time.Millisecond))
 		}
 	})
 }
@@ -125,7 +125,7 @@ func (p *lockProbe) keepReading(ctx context.Context, pause time.Duration) error 
 			return err
 		}
 		p.endRequest(&p.reads)
-		if !fault.Sleep(ctx, pause) {
+		if !clock.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}
@@ -156,7 +156,7 @@ func (p *lockProbe) keepWriting(ctx context.Context, pause time.Duration) error 
 				return err
 			}
 			for got, tries := int64(0), 0; got < n; tries++ {
-				if tries > maxImmediatePolls && !fault.Sleep(ctx, followerPollInterval) { // the follower is blocked from applying
+				if tries > maxImmediatePolls && !clock.Sleep(ctx, followerPollInterval) { // the follower is blocked from applying
 					return ctx.Err()
 				}
 				text, err := local.call("GET", p.key)
@@ -167,7 +167,7 @@ func (p *lockProbe) keepWriting(ctx context.Context, pause time.Duration) error 
 			}
 		}
 		p.endRequest(&p.writes)
-		if !fault.Sleep(ctx, pause) {
+		if !clock.Sleep(ctx, pause) {
 			return ctx.Err()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/kvserver"
 )
 
@@ -66,7 +67,7 @@ func (m *lockUsageMeter) addUsage(ctx context.Context, usage []lockUsage, length
 	if err != nil {
 		return err
 	}
-	fault.Sleep(ctx, length)
+	clock.Sleep(ctx, length)
 	after, err := readMetrics(ctx, m.nodes)
 	for i := range after {
 		usage[i].add(before[i], after[i])

@@ -15,6 +15,7 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/clock"
 	"brownout/faults/internal/fault"
+	runclock "brownout/internal/clock"
 	"brownout/internal/sys/tracer"
 	"brownout/kvserver"
 )
@@ -130,7 +131,7 @@ func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) 
 	addr := m.bench.ClientAddr(m.nodes[i])
 	c, err := m.bench.Cluster.DialNode(ctx, addr)
 	// Another fault may have killed the node, so wait for its restart.
-	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.RetryInterval) {
+	for errors.Is(err, syscall.ECONNREFUSED) && runclock.Sleep(ctx, admin.RetryInterval) {
 		c, err = m.bench.Cluster.DialNode(ctx, addr)
 	}
 	if err != nil {
@@ -219,7 +220,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	}
 	// Take a last sample just before the deadline, at which the fault ends. If another fault on this clock ends ctx
 	// early, the sample above is used.
-	if end, ok := ctx.Deadline(); ok && fault.Sleep(ctx, time.Until(end)-3*time.Since(began)) {
+	if end, ok := ctx.Deadline(); ok && runclock.Sleep(ctx, time.Until(end)-3*time.Since(began)) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		switch latest, err := m.readAllClocks(last); {

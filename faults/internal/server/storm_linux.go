@@ -16,6 +16,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/process"
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 	"brownout/kvserver"
 )
@@ -156,7 +157,7 @@ func (m *gcStormMeter) sampleAll(ctx context.Context) ([]gcSample, error) {
 func (m *gcStormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if at, ok := ctx.Deadline(); ok {
 		left := time.Until(at)
-		fault.Sleep(ctx, left-min(stormSampleLeadTime, left/3))
+		clock.Sleep(ctx, left-min(stormSampleLeadTime, left/3))
 	} else {
 		<-ctx.Done()
 	}

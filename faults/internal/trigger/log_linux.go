@@ -13,6 +13,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/escape/secret"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
@@ -70,7 +71,7 @@ func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault
 	go func() {
 		defer close(t.done)
 		defer t.close()
-		for !t.scanNewLines(ctx, fire) && fault.Sleep(ctx, logPollInterval) {
+		for !t.scanNewLines(ctx, fire) && clock.Sleep(ctx, logPollInterval) {
 		}
 	}()
 	return t, nil

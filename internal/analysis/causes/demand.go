@@ -154,10 +154,10 @@ func (w *windowAnalysis) findLargeValues() *Trigger {
 	switch canCompare := w.baselineLoad != nil && before > 0; {
 	case !canCompare && size >= largeValueBytes:
 		t.Confidence = confidencePossible
-		t.Evidence = []string{fmt.Sprintf("the %s of a write was %s", subject, formatBytes(size))}
+		t.Evidence = []string{fmt.Sprintf("the %s of a write was %s", subject, quantity.Bytes(size))}
 	case canCompare && size >= max(notableValueBytes, 4*before):
 		t.Evidence = []string{
-			fmt.Sprintf("the %s of a write rose from %s to %s", subject, formatBytes(before), formatBytes(size)),
+			fmt.Sprintf("the %s of a write rose from %s to %s", subject, quantity.Bytes(before), quantity.Bytes(size)),
 		}
 		t.addSignal("bytes per write", "bytes", before, size, "each byte is replicated and synced")
 	default:
@@ -168,11 +168,4 @@ func (w *windowAnalysis) findLargeValues() *Trigger {
 		t.MaxWait = size * maxNSPerByte
 	}
 	return t
-}
-
-func formatBytes(v float64) string {
-	if v >= 1<<10 {
-		return fmt.Sprintf("%.0fKiB", v/(1<<10))
-	}
-	return fmt.Sprintf("%.0fB", v)
 }

@@ -28,7 +28,7 @@ func formatValue(v float64, unit string) string {
 	case "share":
 		return fmt.Sprintf("%.3g %%", 100*v)
 	case "bytes_per_s":
-		return quantity.ThreeDigits(v/1e6) + " MB/s"
+		return quantity.BytesPerSecond(v)
 	case "per_s":
 		return quantity.ThreeDigits(v) + "/s"
 	}

@@ -3,7 +3,7 @@ package expect
 import (
 	"slices"
 
-	"brownout/internal/analysis/metric"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -48,7 +48,7 @@ func (p *parser) parseRecovery() (Expression, error) {
 	classes := []string{string(run.Recovered), string(run.Draining), string(run.Metastable), string(run.Unavailable)}
 	w := p.Take()
 	if !slices.Contains(classes, w.Text) {
-		return s, p.UnexpectedWordError(w, metric.JoinWithOr(classes), classes...)
+		return s, p.UnexpectedWordError(w, quantity.List(classes, "or"), classes...)
 	}
 	s.Class = run.RecoveryClass(w.Text)
 	return s, nil

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"brownout/internal/quantity"
 )
 
 // A Source is the location of one history on disk.
@@ -123,7 +125,7 @@ func (f *historyFinder) walk(dir string, depth int) error {
 	}
 	if path := firstExistingFile(dir, jepsenBinaryFiles...); path != "" && len(f.found) == foundBefore {
 		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path,
-			joinWithOr(jepsenHistoryFiles))
+			quantity.List(jepsenHistoryFiles, "or"))
 		f.found = append(f.found, Source{Path: path, Err: err})
 	}
 	return nil

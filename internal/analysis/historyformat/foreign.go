@@ -19,6 +19,7 @@ import (
 	"sync"
 
 	"brownout/internal/history"
+	"brownout/internal/quantity"
 )
 
 // A Format is a history file format.
@@ -269,7 +270,7 @@ func ReadStreaming(r io.Reader, opt Options, take func(*history.Op)) (History, e
 			err = fmt.Errorf("model %q needs format brownout, but the file has format %s", h.Model, h.Format)
 		}
 	default:
-		err = fmt.Errorf("format %q: want %s", opt.Format, joinWithOr(Formats))
+		err = fmt.Errorf("format %q: want %s", opt.Format, quantity.List(Formats, "or"))
 	}
 	if err != nil {
 		return History{}, err
@@ -311,20 +312,6 @@ func requireModel(h History, m Model) error {
 	return nil
 }
 
-func joinWithOr[T ~string](words []T) string {
-	var b strings.Builder
-	for i, w := range words {
-		switch {
-		case i > 0 && i == len(words)-1:
-			b.WriteString(" or ")
-		case i > 0:
-			b.WriteString(", ")
-		}
-		b.WriteString(string(w))
-	}
-	return b.String()
-}
-
 // ParseModel parses a model's name.
 func ParseModel(s string) (Model, error) { return parseName(s, Models, "model") }
 
@@ -337,7 +324,7 @@ func parseName[T ~string](s string, all []T, what string) (T, error) {
 			return T(s), nil
 		}
 	}
-	return "", fmt.Errorf("%s %q: want %s", what, s, joinWithOr(all))
+	return "", fmt.Errorf("%s %q: want %s", what, s, quantity.List(all, "or"))
 }
 
 // detectFormat infers the format from the beginning of the file without consuming any input.
@@ -390,7 +377,7 @@ func detectFormat(br *bufio.Reader) (Format, error) {
 	return "", &history.LineError{
 		Line: number,
 		Err: fmt.Errorf("%q is not the start of a known history format: want %s", abbreviate(line),
-			joinWithOr(Formats)),
+			quantity.List(Formats, "or")),
 	}
 }
 
@@ -468,7 +455,7 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 		err = &history.LineError{
 			Line: h.Line(firstInvalid),
 			Err: fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model,
-				joinWithOr(strings.Fields(allowedKinds))),
+				quantity.List(strings.Fields(allowedKinds), "or")),
 		}
 	}
 	return err

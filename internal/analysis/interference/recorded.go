@@ -3,9 +3,9 @@ package interference
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -114,11 +114,10 @@ func (g stallGroup) String() string {
 	}
 
 	nodes := slices.Sorted(slices.Values(g.nodes))
-	last := len(nodes) - 1
-	if last == 0 {
+	if len(nodes) == 1 {
 		return nodes[0] + " was " + how
 	}
-	return strings.Join(nodes[:last], ", ") + " and " + nodes[last] + " were " + how
+	return quantity.List(nodes, "and") + " were " + how
 }
 
 // nodeLosses returns the stalls of the nodes and of the supervisor. A node's exit is judged separately.

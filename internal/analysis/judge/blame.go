@@ -204,7 +204,7 @@ func (j *judgement) describeFailure(f *run.FailureData) findings.Finding {
 		for _, n := range f.Nodes[1:] {
 			others = append(others, n.Node)
 		}
-		out.Why += " (also failed: " + findings.JoinWithAnd(others) + ")"
+		out.Why += " (also failed: " + quantity.List(others, "and") + ")"
 	}
 	if first.FirstError != "" {
 		out.Why += "; first error in " + first.Log + ": " + first.FirstError

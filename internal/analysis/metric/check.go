@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
@@ -228,7 +229,8 @@ func (v *queryValidator) checkOperations(m Metric) {
 	case !v.Load.Adjustable && (lacks || (m.Op != "" && m.Shard != "")):
 		v.addProblem("", "the requests of workload.command have no kinds or shards", "write "+m.Name+" alone")
 	case lacks:
-		v.addProblem("("+m.Op, "the workload has no "+m.Op, "name "+JoinWithOr(v.Ops), "workload", "timeline.load")
+		v.addProblem("("+m.Op, "the workload has no "+m.Op, "name "+quantity.List(v.Ops, "or"),
+			"workload", "timeline.load")
 	case m.Shard == "":
 	case m.Op != "" && !v.Load.Keyed:
 		v.addProblem("shard "+m.Shard, "the workload's requests have no shards", "remove of shard "+m.Shard)

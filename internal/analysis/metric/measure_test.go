@@ -460,7 +460,7 @@ func TestMetricValueIsPrintedWithAReadableUnit(t *testing.T) {
 		{1023, "bytes", "1023B"},
 		{1024, "bytes", "1KiB"},
 		{-3 << 20, "bytes_per_s", "-3MiB/s"},
-		{1 << 50, "bytes", "1024TiB"},
+		{1 << 50, "bytes", "1PiB"},
 		{12.34, "%", "12.3 %"},
 		{2, "x", "2x"},
 		{2000, "per_s", "2000/s"},

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 )
 
 // AllOps is the operation name that selects the scheduled operations of every kind.
@@ -56,7 +57,7 @@ func (p *Parser) parseOp(statistic string) (string, error) {
 		known = builtinOps()
 	}
 	known = append(slices.Clip(known), AllOps)
-	return "", p.unexpectedWordErrorWithHint(w, JoinWithOr(known), opHint(statistic, w.Text, known))
+	return "", p.unexpectedWordErrorWithHint(w, quantity.List(known, "or"), opHint(statistic, w.Text, known))
 }
 
 // opHint suggests the known operation that is most similar to text, or returns "".

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 )
 
 // Parse parses a query without a limit. ops are the names of the load's operations, as returned by [OpNames]. They
@@ -36,7 +37,7 @@ func looksLikeSeries(name string) bool {
 func (p *Parser) parseQuery(follow ...string) (q Query, err error) {
 	switch first := p.Peek(); {
 	case !p.AtQuery():
-		err = p.UnexpectedWordError(first, JoinWithOr(QueryStartWords()), QueryStartWords()...)
+		err = p.UnexpectedWordError(first, quantity.List(QueryStartWords(), "or"), QueryStartWords()...)
 	case p.isTelemetryQuery():
 		q.Series, err = p.parseTelemetry()
 	case !slices.Contains(QueryStartWords(), first.Text) && looksLikeSeries(first.Text):
@@ -95,7 +96,7 @@ func (p *Parser) parseMetric() (Metric, error) {
 	m.Name = canonicalName(w.Text)
 	switch {
 	case hasPrefix && !m.IsLatency():
-		return m, p.UnexpectedWordError(w, JoinWithOr(latencyStatistics), latencyStatistics...)
+		return m, p.UnexpectedWordError(w, quantity.List(latencyStatistics, "or"), latencyStatistics...)
 	case m.Name == LeaderChanges:
 		return m, p.parseOfClauses(&m, true)
 	case m.Name == TimeToRecover:
@@ -222,5 +223,6 @@ func (p *Parser) ParsePeriod(follow ...string) (Period, error) {
 	case w.Text == "" || slices.Contains(follow, w.Text) || isComparisonRune([]rune(w.Text)[0]):
 		return Period{}, nil
 	}
-	return Period{}, p.UnexpectedWordError(w, "during, in or "+JoinWithOr(follow), append(follow, "during", "in")...)
+	return Period{}, p.UnexpectedWordError(w, "during, in or "+quantity.List(follow, "or"),
+		append(follow, "during", "in")...)
 }

@@ -178,14 +178,6 @@ func (p *Parser) ExpectPhrase(words ...string) error {
 
 func (p *Parser) textFrom(w Word) string { return string([]rune(p.text)[w.start:]) }
 
-// JoinWithOr joins words as "a, b or c".
-func JoinWithOr(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
-}
-
 // labelsEnd returns the index after the closing brace of the label set that opens at runes[i], or len(runes) if the set
 // is not closed.
 func labelsEnd(runes []rune, i int) int {

@@ -120,11 +120,3 @@ func TestMisspelledKeywordGetsADidYouMeanHint(t *testing.T) {
 		t.Errorf("%#v, want %#v", got, want)
 	}
 }
-
-func TestAlternativesAreJoinedWithCommasAndAFinalOr(t *testing.T) {
-	for n, want := range []string{"", "a", "a or b", "a, b or c"} {
-		if got := JoinWithOr([]string{"a", "b", "c"}[:n]); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"brownout/internal/nearest"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -220,7 +221,8 @@ func (p *Parser) parseSeriesName(s *Series) error {
 			}
 			names = append(names, name)
 		}
-		return p.InvalidWordsError(w, w, fmt.Sprintf("several sources have %s; write %s", w.Text, JoinWithOr(names)))
+		return p.InvalidWordsError(w, w,
+			fmt.Sprintf("several sources have %s; write %s", w.Text, quantity.List(names, "or")))
 	case len(builtin) == 1:
 		s.Source = builtin[0].Source
 		s.Name = builtin[0].Name

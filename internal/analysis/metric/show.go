@@ -12,13 +12,10 @@ func FormatValue(v float64, unit string) string {
 	switch unit {
 	case "ns":
 		return quantity.Time(int64(min(v, math.MaxInt64-1023))) // The cap is the largest float64 that fits in an int64.
-	case "bytes", "bytes_per_s":
-		power := 0
-		for ; math.Abs(v) >= 1024 && power < 4; power++ {
-			v /= 1024
-		}
-		return quantity.ThreeDigits(v) + []string{"B", "KiB", "MiB", "GiB", "TiB"}[power] +
-			map[string]string{"bytes_per_s": "/s"}[unit]
+	case "bytes":
+		return quantity.Bytes(v)
+	case "bytes_per_s":
+		return quantity.BytesPerSecond(v)
 	}
 	return quantity.ThreeDigits(v) + map[string]string{"%": " %", "x": "x", "per_s": "/s"}[unit]
 }

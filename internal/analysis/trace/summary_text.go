@@ -175,25 +175,7 @@ func formatStageTable(columns []Summary) []string {
 	addRow("explained", func(s Summary) string { return fmt.Sprintf("%.1f %%", 100*s.ExplainedShare) })
 	addRow("operations traced", func(s Summary) string { return strconv.Itoa(s.N) })
 	addRow("operations successful", func(s Summary) string { return strconv.Itoa(s.NumSuccessful) })
-	return alignColumns(rows)
-}
-
-// alignColumns returns a line for each row, with the first cell aligned to the left and the others to the right.
-func alignColumns(rows [][]string) (lines []string) {
-	widths := make([]int, len(rows[0]))
-	for _, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
-		}
-	}
-	for _, row := range rows {
-		line := fmt.Sprintf("%-*s", widths[0], row[0])
-		for i := 1; i < len(row); i++ {
-			line += fmt.Sprintf("  %*s", widths[i], row[i])
-		}
-		lines = append(lines, line)
-	}
-	return lines
+	return quantity.AlignFigures(rows)
 }
 
 // describeIncrease lists the stages that make up most of the increase over the baseline, whose summary it finds in all.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/analysis/opstats"
@@ -129,7 +128,7 @@ func (e holdEvidence) findStall(minLength int64, minCount int) (_ holdResult, is
 		where = " on the leader"
 	}
 
-	stall.why = fmt.Sprintf("no %s succeeded%s for %s", joinWithOr(stall.outage.kinds()), where,
+	stall.why = fmt.Sprintf("no %s succeeded%s for %s", quantity.List(stall.outage.kinds(), "or"), where,
 		quantity.Time(stall.outage.Length()))
 	return stall, isFound
 }
@@ -217,13 +216,4 @@ func (e holdEvidence) countInSecondHalf(requests []request) (successes, failures
 		}
 	}
 	return successes, failures
-}
-
-// joinWithOr returns a list such as "get, put or delete".
-func joinWithOr(words []string) string {
-	last := len(words) - 1
-	if last < 1 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:last], ", ") + " or " + words[last]
 }

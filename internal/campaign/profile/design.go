@@ -194,7 +194,7 @@ func (d *Design) chooseCells() error {
 	roles := d.roles()
 	for _, role := range d.options.Roles {
 		if !slices.Contains(roles, role) {
-			return fmt.Errorf("--role %q: want %s", role, metric.JoinWithOr(roles))
+			return fmt.Errorf("--role %q: want %s", role, quantity.List(roles, "or"))
 		}
 	}
 	if len(d.options.Roles) > 0 {

@@ -39,7 +39,7 @@ func StartNarration(w io.Writer, l Lesson, p Demo) *Narrator {
 
 // printSection prints a headline and a wrapped paragraph.
 func (n *Narrator) printSection(head, text string) {
-	fmt.Fprintf(n.w, "\n%s\n%s", head, wrapText(strings.ReplaceAll(text, "`", ""), lineWidth, "  "))
+	fmt.Fprintf(n.w, "\n%s\n%s", head, paragraph(strings.ReplaceAll(text, "`", ""), "  "))
 }
 
 // RecordLatency records the median latency of the last half second.
@@ -68,10 +68,10 @@ func (n *Narrator) Event(e run.Event) {
 		}
 	case run.FixMeasured:
 		if e.Bit != run.EffectVerified {
-			fmt.Fprint(n.w, wrapText("The fix was not verified: "+e.Text, lineWidth, "  "))
+			fmt.Fprint(n.w, paragraph("The fix was not verified: "+e.Text, "  "))
 		}
 	case run.ViolationFound, run.TestbedFailed, run.StoreFailed, run.Interrupted:
-		fmt.Fprint(n.w, wrapText("! "+e.Text, lineWidth, "  "))
+		fmt.Fprint(n.w, paragraph("! "+e.Text, "  "))
 	}
 }
 
@@ -116,7 +116,7 @@ func (n *Narrator) End(res run.Result) {
 	n.printSection("DIAGNOSIS",
 		"The diagnosis uses only what an operator could see. It does not know the injected fault.")
 	for _, line := range diagnosisLines(res) {
-		fmt.Fprint(n.w, wrapText(line, lineWidth, "  "))
+		fmt.Fprint(n.w, paragraph(line, "  "))
 	}
 	fmt.Fprintf(n.w, "\nCLIENT METRICS\n%s\n", formatTable(clientMetrics(res)))
 	if res.Verdict == run.Pass {
@@ -124,11 +124,11 @@ func (n *Narrator) End(res run.Result) {
 		return
 	}
 	const indent = "           "
-	verdict := wrapText(fmt.Sprintf("%s: %s", res.Verdict, res.Why), lineWidth, indent)
+	verdict := paragraph(fmt.Sprintf("%s: %s", res.Verdict, res.Why), indent)
 	fmt.Fprint(n.w, "Verdict    ", strings.TrimLeft(verdict, " "))
 	for i, e := range res.Expectations {
 		if e.Verdict != run.Pass && res.WhyParts.Expectation != i+1 {
-			fmt.Fprint(n.w, wrapText(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), lineWidth, indent))
+			fmt.Fprint(n.w, paragraph(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), indent))
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
@@ -40,24 +41,9 @@ func clientMetrics(res run.Result) [][]string {
 	return rows
 }
 
-// formatTable formats rows as aligned columns for a terminal.
+// formatTable formats rows as indented columns for a terminal.
 func formatTable(rows [][]string) string {
-	widths := make([]int, len(rows[0]))
-	for _, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], len([]rune(cell)))
-		}
-	}
-	widths[0] = -widths[0] // A negative width aligns the first column to the left.
-	var b strings.Builder
-	for _, row := range rows {
-		line := ""
-		for i, cell := range row {
-			line += fmt.Sprintf("  %*s", widths[i], cell)
-		}
-		b.WriteString(strings.TrimRight(line, " ") + "\n")
-	}
-	return b.String()
+	return "  " + strings.Join(quantity.AlignFigures(rows), "\n  ") + "\n"
 }
 
 // diagnosisLines returns lines with the diagnosis before the fix and after it.
@@ -92,16 +78,7 @@ func phaseDiagnosis(res run.Result, phase string) string {
 	return text
 }
 
-// wrapText breaks text into lines of at most width characters, each of which starts with indent.
-func wrapText(text string, width int, indent string) string {
-	var b strings.Builder
-	line := ""
-	for _, word := range strings.Fields(text) {
-		if line != "" && len([]rune(indent+line+" "+word)) > width {
-			b.WriteString(indent + line + "\n")
-			line = ""
-		}
-		line = strings.TrimSpace(line + " " + word)
-	}
-	return b.String() + indent + line + "\n"
+// paragraph breaks words into indented lines.
+func paragraph(words, indent string) string {
+	return text.Wrap(indent+strings.Join(strings.Fields(words), " "), lineWidth, len(indent)) + "\n"
 }

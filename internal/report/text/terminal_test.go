@@ -148,7 +148,7 @@ Faults     f1  at 2s (baseline + 0s) for 3s  net.delay from leader: add 5ms
 Fixes      fix1  at 4s  fault.heal f1
 Expect     linearizable
 Duration   5s, plus cluster start and checks
-Disk       at least 226 MiB (history 0.4 MiB, telemetry 0.6 MiB, nodes' data 193 MiB)
+Disk       at least 226MiB (history 453KiB, telemetry 659KiB, nodes' data 193MiB)
 `
 	if err != nil || b.String() != want {
 		t.Errorf("got %v:\n%s\nwant:\n%s", err, &b, want)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/unsupported"
 )
@@ -125,8 +126,8 @@ func (f *Freezer) setFrozen(ctx context.Context, frozen bool, stopWaiting func()
 		if isFrozen == frozen || stopWaiting() {
 			return nil
 		}
-		if err := sleepContext(ctx, pause); err != nil {
-			return fmt.Errorf("%s group %s: incomplete (cgroup v%d): %w", verb, f.g.name, f.Version, err)
+		if !clock.Sleep(ctx, pause) {
+			return fmt.Errorf("%s group %s: incomplete (cgroup v%d): %w", verb, f.g.name, f.Version, ctx.Err())
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/opencontainers/runtime-spec/specs-go"
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/unsupported"
 )
@@ -617,8 +618,8 @@ func (g *Group) Delete(ctx context.Context) error {
 		if err := g.Kill(); err != nil {
 			last = errors.Join(last, err)
 		}
-		if err := sleepContext(ctx, pause); err != nil {
-			return fmt.Errorf("delete group %s: %w (%w)", g.name, last, err)
+		if !clock.Sleep(ctx, pause) {
+			return fmt.Errorf("delete group %s: %w (%w)", g.name, last, ctx.Err())
 		}
 	}
 }
@@ -668,18 +669,6 @@ func (g *Group) unblockProcesses() {
 				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
 			}
 		}
-	}
-}
-
-// sleepContext returns after d, or earlier with ctx's error.
-func sleepContext(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

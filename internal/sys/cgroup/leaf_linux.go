@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/unsupported"
 )
@@ -53,7 +54,7 @@ func (h *hierarchy) delegateControllers() error {
 		if err == nil {
 			return nil
 		}
-		if !errors.Is(err, syscall.EBUSY) || sleepContext(ctx, time.Millisecond) != nil {
+		if !errors.Is(err, syscall.EBUSY) || !clock.Sleep(ctx, time.Millisecond) {
 			return errors.Join(enableError(h.dir, err), h.restore())
 		}
 	}
@@ -172,7 +173,7 @@ func moveAllProcesses(from, to string) error {
 			}
 			continue
 		}
-		if sleepContext(ctx, pause) != nil {
+		if !clock.Sleep(ctx, pause) {
 			return moveErr
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/sys/proc"
 )
 
@@ -120,7 +121,7 @@ func (s *SupervisorGroup) Remove() error {
 		if left == 0 {
 			return s.group.releasePlacement()
 		}
-		if sleepContext(ctx, time.Millisecond) != nil {
+		if !clock.Sleep(ctx, time.Millisecond) {
 			return errors.Join(moveErr, err)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"brownout/internal/clock"
 )
 
 // A connection is a caller's connection together with the proxy's connection to the callee.
@@ -135,15 +137,7 @@ func resetConn(conn net.Conn) {
 
 // sleep waits for d, and returns false if the connection is reset first.
 func (c *connection) sleep(d time.Duration) bool {
-	if d <= 0 {
-		return true
-	}
-	select {
-	case <-time.After(d):
-		return true
-	case <-c.ctx.Done():
-		return false
-	}
+	return d <= 0 || clock.Sleep(c.ctx, d)
 }
 
 // finishTimeout is how long the proxy keeps a request running in the callee after the caller has given up on a reply

@@ -45,11 +45,3 @@ func OutputTail(lines []string) string {
 	}
 	return fmt.Sprintf("; its output ends: %.300s", strings.Join(lines[max(len(lines)-2, 0):], " | "))
 }
-
-// JoinWithAnd joins words as "a", "a and b" or "a, b and c".
-func JoinWithAnd(words []string) string {
-	if n := len(words); n > 1 {
-		return strings.Join(words[:n-1], ", ") + " and " + words[n-1]
-	}
-	return strings.Join(words, "")
-}

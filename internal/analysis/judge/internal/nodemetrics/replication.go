@@ -223,7 +223,7 @@ func nameReplicas(others []run.ReplicaLag) string {
 	for _, replica := range others {
 		names = append(names, replica.Node)
 	}
-	return findings.JoinWithAnd(names)
+	return quantity.List(names, "and")
 }
 
 // DescribeUnrecoveredNodes says which nodes did not become ready or catch up after the load, or returns "".
