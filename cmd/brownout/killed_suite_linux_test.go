@@ -22,7 +22,7 @@ func TestLiveKilledSuiteKeepsItsVerdictsForTheRunnersUser(t *testing.T) {
 	for name, text := range map[string]string{
 		"a.yaml":    head + "name: a\ntimeline: {baseline: 500ms}\nchecks: [exit 3]\n",
 		"b.yaml":    head + "name: b\ntimeline: {baseline: 10m}\n",
-		"other.xml": "<testsuites/>",
+		"other.xml": "<testsuites></testsuites>",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)

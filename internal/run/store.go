@@ -30,6 +30,10 @@ func NewID(now time.Time, scenario, suffix string) string {
 // MarkLatest points the store's "latest" link at the run called id. It
 // replaces the link atomically: a reader sees the old run or the new one.
 func MarkLatest(store, id string) error {
+	if st, err := os.Lstat(filepath.Join(store, latestLink)); err == nil && st.Mode()&fs.ModeSymlink == 0 {
+		return owner.CheckUnused(store, latestLink)
+	}
+
 	tmp := filepath.Join(store, "."+latestLink+"-"+id)
 	if err := owner.Symlink(id, tmp); err != nil {
 		return err

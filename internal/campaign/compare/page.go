@@ -2,6 +2,7 @@ package compare
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"errors"
 	"html/template"
@@ -13,6 +14,7 @@ import (
 	"sync"
 
 	"brownout/internal/escape"
+	"brownout/internal/report/ci"
 	"brownout/internal/report/theme"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
@@ -61,8 +63,20 @@ func (r *Report) HTML(w io.Writer, dir string) error {
 	})
 }
 
+// CheckDir returns an error if a comparison would replace a user's file in dir.
+func CheckDir(dir string) error {
+	return cmp.Or(
+		owner.CheckReplaceable(filepath.Join(dir, File), Schema),
+		owner.CheckReplaceable(filepath.Join(dir, PageFile), theme.PageMark),
+		owner.CheckReplaceable(filepath.Join(dir, JUnitFile), ci.JUnitMarks...))
+}
+
 // WriteFiles writes [PageFile] and [JUnitFile] into dir, which it creates if necessary.
 func (r *Report) WriteFiles(dir string) error {
+	if err := CheckDir(dir); err != nil {
+		return err
+	}
+
 	var page, junit bytes.Buffer
 	if err := errors.Join(r.HTML(&page, dir), r.JUnit(&junit), owner.MkdirAll(dir, 0o755)); err != nil {
 		return err

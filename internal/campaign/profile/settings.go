@@ -21,7 +21,16 @@ const (
 const Schema = "brownout.profile/1"
 
 // DirFormat describes a profile's directory to the engine of package sweep.
-var DirFormat = sweep.DirFormat{Command: "profile", Schema: Schema, StateFile: StateFile, SourceFile: SourceFile}
+var DirFormat = sweep.DirFormat{
+	Command:    "profile",
+	Schema:     Schema,
+	StateFile:  StateFile,
+	SourceFile: SourceFile,
+	Reports: []string{
+		"profile.html", "methods.md", "figures", ScenariosDir, "points.csv", "points.parquet",
+		ThresholdsTable + ".csv", ThresholdsTable + ".parquet", TrialsTable + ".csv", TrialsTable + ".parquet",
+	},
+}
 
 // The roles of the node that gets a fault.
 const (

@@ -39,9 +39,19 @@ type DirFormat struct {
 	Command               string
 	Schema                string
 	StateFile, SourceFile string
+	Reports               []string // patterns for the names of the page, the figures and the tables
 }
 
-var sweepDirFormat = DirFormat{Command: "sweep", Schema: Schema, StateFile: StateFile, SourceFile: SourceFile}
+// Reports holds the patterns for the names of a sweep's page, figures and tables.
+var Reports = []string{"sweep.html", "methods.md", "figures", "points.csv", "points.parquet", "runs.csv", "runs.parquet"}
+
+var sweepDirFormat = DirFormat{
+	Command:    "sweep",
+	Schema:     Schema,
+	StateFile:  StateFile,
+	SourceFile: SourceFile,
+	Reports:    Reports,
+}
 
 // A State identifies the sweep that a directory belongs to.
 type State struct {
@@ -103,6 +113,9 @@ func (f DirFormat) Open(dir string, want State, source []byte) (*Store, error) {
 func (f DirFormat) initialize(dir string, state State, source []byte) error {
 	if trials, _ := ReadTrials(dir); len(trials) > 0 {
 		return fmt.Errorf("%s holds trials, but no %s; choose another directory with --out", dir, f.Command)
+	}
+	if err := owner.CheckUnused(dir, append([]string{f.SourceFile}, f.Reports...)...); err != nil {
+		return err
 	}
 	return errors.Join(run.WriteFile(filepath.Join(dir, f.SourceFile), source),
 		writeJSON(filepath.Join(dir, f.StateFile), state))

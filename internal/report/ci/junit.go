@@ -89,6 +89,10 @@ func (s *Suite) Add(c Case) {
 	s.Tests++
 }
 
+// JUnitMarks tell the JUnit file of a run, a suite or a comparison from a user's file. The second is a suite without
+// runs.
+var JUnitMarks = []string{`<testsuite name="brownout.`, "<testsuites></testsuites>"}
+
 // WriteSuite writes a JUnit document whose root is one suite.
 func WriteSuite(w io.Writer, s Suite) error { return writeXML(w, s) }
 

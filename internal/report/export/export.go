@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
+	"path/filepath"
 	"reflect"
 	"slices"
 
@@ -125,7 +126,13 @@ func (t *tableSet) create(folder string, format Format) error {
 
 // createTable creates the named table, stores it in *to, and adds it to the files of t.
 func createTable[Row any](t *tableSet, to **table[Row], folder, name string, format Format) error {
-	made, err := newTable[Row](folder, name, format, reflect.TypeFor[Row]())
+	row := reflect.TypeFor[Row]()
+	path := filepath.Join(folder, name+"."+string(format))
+	if err := owner.CheckReplaceable(path, tableMark(format, row)); err != nil {
+		return err
+	}
+
+	made, err := newTable[Row](folder, name, format, row)
 	if err != nil {
 		return err
 	}

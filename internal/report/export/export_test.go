@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -175,7 +177,8 @@ func TestCSVExportWritesHeaderAndOperationRows(t *testing.T) {
 func TestFailedExportKeepsOldTables(t *testing.T) {
 	dir := t.TempDir()
 	old := filepath.Join(dir, "runs.csv")
-	if err := os.WriteFile(old, []byte("old"), 0o644); err != nil {
+	earlier := tableMark(CSV, reflect.TypeFor[runRow]()) + "old"
+	if err := os.WriteFile(old, []byte(earlier), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	wrong := errors.New("no such run")
@@ -187,11 +190,31 @@ func TestFailedExportKeepsOldTables(t *testing.T) {
 	}
 	b, err := os.ReadFile(old)
 	entries, _ := os.ReadDir(dir)
-	if string(b) != "old" || err != nil || len(entries) != 1 {
+	if string(b) != earlier || err != nil || len(entries) != 1 {
 		t.Errorf("runs.csv is %q, %v; %d files", b, err, len(entries))
 	}
 	if _, err := Write(dir, "xml", runsOf()); err == nil {
 		t.Error("the format xml was taken")
+	}
+}
+
+func TestExportReplacesOnlyItsOwnTables(t *testing.T) {
+	for _, format := range []Format{CSV, Parquet} {
+		dir := t.TempDir()
+		for range 2 {
+			if _, err := Write(dir, format, runsOf(recordedRun(t))); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		mine := filepath.Join(dir, "events."+string(format))
+		if err := os.WriteFile(mine, []byte("my notes on brownout"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		_, err := Write(dir, format, runsOf(recordedRun(t)))
+		if kept, _ := os.ReadFile(mine); !errors.Is(err, fs.ErrExist) || string(kept) != "my notes on brownout" {
+			t.Errorf("%s: error %v, and the user's file has %.40q", format, err, kept)
+		}
 	}
 }
 

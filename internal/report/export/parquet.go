@@ -15,9 +15,11 @@ import (
 // numbers and enumerations are those of parquet.thrift in apache/parquet-format.
 
 const (
-	parquetMagic  = "PAR1"
-	maxGroupRows  = 1 << 17 // A row group ends at this many rows.
-	maxGroupBytes = 8 << 20 // A row group also ends at this many bytes, because it is held in memory.
+	parquetMagic = "PAR1"
+	// parquetFooterEnd is the encoded last field of the footer, which names brownout as the writer.
+	parquetFooterEnd = "\x28\x08brownout\x00"
+	maxGroupRows     = 1 << 17 // A row group ends at this many rows.
+	maxGroupBytes    = 8 << 20 // A row group also ends at this many bytes, because it is held in memory.
 
 	encodingPlain, encodingRLE int32 = 0, 3
 	codecZstd                  int32 = 6

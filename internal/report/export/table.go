@@ -8,9 +8,10 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 
 	"brownout/internal/escape"
-	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // batchRows is how many rows are encoded at a time.
@@ -43,7 +44,7 @@ type table[Row any] struct {
 func newTable[Row any](folder, name string, format Format, row reflect.Type) (*table[Row], error) {
 	t := &table[Row]{name: filepath.Join(folder, name+"."+string(format))}
 	var err error
-	if t.file, err = run.Create(t.name + ".tmp"); err != nil {
+	if t.file, err = owner.CreateTemporary(t.name); err != nil {
 		return nil, err
 	}
 	if format == CSV {
@@ -83,6 +84,15 @@ func (t *table[Row]) publish() (WrittenFile, error) {
 }
 
 func (t *table[Row]) discard() { _ = os.Remove(t.file.Name()) }
+
+// tableMark returns a text that tells a table of this row type from a user's file.
+func tableMark(format Format, row reflect.Type) string {
+	const markedColumns = 3 // Later columns may differ between versions.
+	if format == CSV {
+		return strings.Join(columnNames(row)[:markedColumns], ",") + ","
+	}
+	return parquetFooterEnd
+}
 
 // columnNames returns the column names of a row type.
 func columnNames(row reflect.Type) (names []string) {

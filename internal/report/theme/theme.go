@@ -21,6 +21,9 @@ import (
 	"brownout/internal/run"
 )
 
+// PageMark is in the header of every page. It tells a page of brownout from a user's file.
+const PageMark = `<span class="product">brownout `
+
 // Stylesheet is the CSS of all pages: light and dark colours, type, the header, tables and the layout for phones.
 //
 //go:embed theme.css

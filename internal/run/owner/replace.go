@@ -74,23 +74,27 @@ func renameInto(path string, content []byte, old fs.FileInfo) error {
 	})
 }
 
-// TemporarySuffix ends the name of the file that [WriteAtomically] fills.
+// TemporarySuffix ends the name of each file from [CreateTemporary].
 const TemporarySuffix = ".tmp"
+
+// CreateTemporary creates a new, hidden file beside path, which the caller renames to path once it is complete.
+func CreateTemporary(path string) (*os.File, error) {
+	return OpenFile(filepath.Join(filepath.Dir(path), "."+rand.Text()+TemporarySuffix), os.O_RDWR|os.O_EXCL, 0o644)
+}
 
 // WriteAtomically has write fill a temporary file, and then renames that to path. A reader thus sees the old content or
 // the new one. A link at path is replaced, and not followed.
 func WriteAtomically(path string, write func(*os.File) error) error {
-	name := filepath.Join(filepath.Dir(path), "."+rand.Text()+TemporarySuffix)
-	f, err := OpenFile(name, os.O_WRONLY|os.O_EXCL, 0o644)
+	f, err := CreateTemporary(path)
 	if err != nil {
 		return err
 	}
 
 	if err = errors.Join(write(f), f.Close()); err == nil {
-		err = os.Rename(name, path)
+		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(name)
+		_ = os.Remove(f.Name())
 	}
 	return err
 }

@@ -228,7 +228,7 @@ func (opt compareOptions) runPairs(
 		return "", err
 	}
 	dir = cmp.Or(opt.OutDir, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
-	if err := owner.MkdirAll(dir, 0o755); err != nil {
+	if err := cmp.Or(compare.CheckDir(dir), owner.MkdirAll(dir, 0o755)); err != nil {
 		return "", &console.UsageError{Err: err}
 	}
 	defer func() {

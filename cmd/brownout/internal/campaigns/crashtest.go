@@ -124,6 +124,9 @@ func (s *faultSearch) operatorActions() (all []search.Fault, err error) {
 }
 
 func mergeCrashtests(o *console.Output, dirs []string, opt mergeOptions) error {
+	if err := checkMergeOfSearches(opt.outDir, "crashtest"); err != nil {
+		return err
+	}
 	set, err := gatherShards(o, dirs, opt.outDir, crashtest.Read)
 	if err != nil {
 		return err

@@ -142,6 +142,10 @@ func mergeSweeps(o *console.Output, dirs []string, opt mergeOptions) error {
 	if how != "" {
 		fmt.Fprintln(o.WrappedErrOut(), how)
 	}
+	isShard := slices.ContainsFunc(dirs, matchesDir(opt.outDir))
+	if err := execute.CheckMergeDir(opt.outDir, "sweep", sweep.Reports...); err != nil && !isShard {
+		return &console.UsageError{Err: err}
+	}
 	record := execute.MergeRecord{Command: "sweep", Shards: dirs, Relative: opt.relative}
 	if err := cmp.Or(owner.MkdirAll(opt.outDir, 0o755), record.Write(opt.outDir)); err != nil {
 		return &console.UsageError{Err: err}
@@ -149,7 +153,21 @@ func mergeSweeps(o *console.Output, dirs []string, opt mergeOptions) error {
 	return concludeSweep(o, d, trials, opt.outDir)
 }
 
+// checkMergeOfSearches returns an error unless dir holds an earlier merge of the command, or no file that a search
+// writes.
+func checkMergeOfSearches(dir, command string) error {
+	isEarlierMerge := owner.HasMark(filepath.Join(dir, command+".json"), searchReportMark) &&
+		!console.IsFile(filepath.Join(dir, shard.LockFile))
+	if err := owner.CheckUnused(dir, searchFiles(command)...); err != nil && !isEarlierMerge {
+		return &console.UsageError{Err: err}
+	}
+	return nil
+}
+
 func mergeHunts(o *console.Output, dirs []string, opt mergeOptions) error {
+	if err := checkMergeOfSearches(opt.outDir, "hunt"); err != nil {
+		return err
+	}
 	set, err := gatherShards(o, dirs, opt.outDir, hunt.Read)
 	if err != nil {
 		return err
@@ -165,6 +183,9 @@ func mergeTests(o *console.Output, dirs []string, opt mergeOptions) error {
 	set, err := gatherShards(o, dirs, opt.outDir, suite.Read)
 	if err != nil {
 		return err
+	}
+	if err := cmp.Or(execute.CheckSuiteDir(opt.outDir), execute.CheckMergeDir(opt.outDir, "test")); err != nil {
+		return &console.UsageError{Err: err}
 	}
 	if err := (execute.MergeRecord{Command: "test", Shards: dirs}).Write(opt.outDir); err != nil {
 		return &console.UsageError{Err: err}

@@ -18,6 +18,7 @@ import (
 	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/campaign/profile"
 	profilereport "brownout/internal/campaign/profile/report"
+	"brownout/internal/report/theme"
 	"brownout/internal/run/owner"
 )
 
@@ -100,6 +101,9 @@ func mergeProfiles(o *console.Output, dirs []string, opt mergeOptions) error {
 	if _, _, err := profile.Merge(opt.outDir, dirs); err != nil {
 		return &console.UsageError{Err: err}
 	}
+	if err := execute.CheckMergeDir(opt.outDir, "profile", profile.DirFormat.Reports...); err != nil {
+		return &console.UsageError{Err: err}
+	}
 	record := execute.MergeRecord{Command: "profile", Shards: dirs}
 	if err := cmp.Or(owner.MkdirAll(opt.outDir, 0o755), record.Write(opt.outDir)); err != nil {
 		return &console.UsageError{Err: err}
@@ -149,6 +153,11 @@ func compareProfiles(o *console.Output, dirs []string, outDir string) error {
 			outDir,
 			kind.command)}
 	}
+	isEarlierComparison := owner.HasMark(filepath.Join(outDir, profilereport.PageFile), theme.PageMark)
+	if err := owner.CheckUnused(outDir, profile.DirFormat.Reports...); err != nil && !isEarlierComparison {
+		return &console.UsageError{Err: err}
+	}
+
 	comparison := profile.Compare(profiles)
 	if err := owner.MkdirAll(outDir, 0o755); err != nil {
 		return &console.UsageError{Err: fmt.Errorf("%w; choose another directory with --out", err)}

@@ -13,8 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
 	"brownout/cmd/brownout/internal/usage"
 	htmlpage "brownout/internal/report/html"
+	"brownout/internal/report/theme"
 	"brownout/internal/run/owner"
 )
 
@@ -81,6 +83,12 @@ func writeReport(kind directoryKind, dir, out string) (string, error) {
 		return "", usage.ErrorWithHint("--out "+out+" is a directory",
 			usage.SuggestedCommand("report", dir, "--out", file))
 	}
+	if out != "" || kind.pageFile == execute.SummaryPageFile("test") { // any directory of runs may get a suite's page
+		if err := owner.CheckReplaceable(path, theme.PageMark); err != nil {
+			return "", err
+		}
+	}
+
 	err := kind.writePage(dir, path)
 	e, ok := errors.AsType[*fs.PathError](err)
 	if !ok || !isWriteError(e) {

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -280,24 +280,27 @@ func (s *faultSearch) removeEarlierReports() {
 // checkOutputDir rejects an output directory that holds another command's results, or unrelated files that the search
 // would overwrite.
 func (s *faultSearch) checkOutputDir() error {
-	entries, err := os.ReadDir(s.Dir)
-	has := func(names ...string) bool {
-		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return slices.Contains(names, e.Name()) })
-	}
 	for _, kind := range mergeableKinds() {
-		if kind.command != s.Command && has(kind.markerFile) {
+		if kind.command != s.Command && owner.Matching(s.Dir, kind.markerFile) != nil {
 			return fmt.Errorf("%s holds a %s; choose another directory with --out", s.Dir, kind.command)
 		}
 	}
-	for _, e := range entries {
-		if searchOutputNamePattern.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
-			return fmt.Errorf("%s holds %s, but no %s; choose another directory with --out", s.Dir, e.Name(), s.Command)
-		}
+	if owner.Matching(s.Dir, s.Command+".json", shard.LockFile) != nil {
+		return nil
 	}
-	return err
+	return owner.CheckUnused(s.Dir, searchFiles(s.Command)...)
 }
 
-var searchOutputNamePattern = regexp.MustCompile(`^(run|failovers|calls|graphs|code|try|found|stuck|stall)-\d+`)
+// searchReportMark is a key of every search's JSON file.
+const searchReportMark = `"unjudged":`
+
+// searchFiles returns patterns for the names of what a search writes into its directory. Its JSON file comes last.
+func searchFiles(command string) (patterns []string) {
+	for _, series := range strings.Fields("run failovers races calls graphs code try found unconfirmed stuck stall") {
+		patterns = append(patterns, series+"-[0-9]*")
+	}
+	return append(patterns, run.JUnitFile, execute.SummaryPageFile(command), command+".json")
+}
 
 // concludeSearch writes the page of the search in dir, and prints its report. It returns a nonzero exit code as an
 // error.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // mergeRecordFile is the name of the file that holds the [MergeRecord] in the output directory of "brownout merge".
@@ -18,6 +19,15 @@ type MergeRecord struct {
 	Command  string   `json:"command"`            // "sweep", "profile" or "test"
 	Shards   []string `json:"shards"`             // in the file, these paths are relative to the file's directory
 	Relative bool     `json:"relative,omitempty"` // whether the merge had the flag --relative
+}
+
+// CheckMergeDir returns an error unless dir holds an earlier merge of the command, or has no file of the given names.
+func CheckMergeDir(dir, command string, names ...string) error {
+	var earlier MergeRecord
+	if run.ReadJSON(run.FS(dir), mergeRecordFile, &earlier) == nil && earlier.Command == command {
+		return nil
+	}
+	return owner.CheckUnused(dir, append([]string{mergeRecordFile}, names...)...)
 }
 
 // Write stores the record in dir.

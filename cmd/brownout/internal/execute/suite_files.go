@@ -2,6 +2,7 @@ package execute
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -9,7 +10,9 @@ import (
 
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/suite"
+	"brownout/internal/report/ci"
 	"brownout/internal/report/text"
+	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
 
@@ -28,6 +31,10 @@ type suiteFiles struct {
 
 // begin writes the files before the first run, which also replaces those of an earlier command.
 func (f *suiteFiles) begin(unfinished []text.Outcome) error {
+	if err := cmp.Or(CheckSuiteDir(f.dir), owner.CheckReplaceable(f.junit, ci.JUnitMarks...)); err != nil {
+		return err
+	}
+
 	for _, dir := range []string{f.dir, filepath.Dir(f.junit)} {
 		if dir == "" {
 			continue
@@ -39,6 +46,14 @@ func (f *suiteFiles) begin(unfinished []text.Outcome) error {
 
 	f.saveProgress(nil, unfinished)
 	return f.stateErr
+}
+
+// CheckSuiteDir returns an error if the combined reports of a suite would replace a user's file in dir.
+func CheckSuiteDir(dir string) error {
+	if owner.HasMark(filepath.Join(dir, run.JUnitFile), ci.JUnitMarks...) {
+		return nil
+	}
+	return owner.CheckUnused(dir, run.JUnitFile, run.SummaryFile, suite.StateFile, SummaryPageFile("test"))
 }
 
 // saveProgress implements [suite.Runner.OnProgress]. An error does not stop the runs, because a later call may succeed.

@@ -13,6 +13,9 @@ import (
 	"brownout/internal/run/owner"
 )
 
+// captureMark is the option of a pcapng file's header that names brownout as its writer.
+const captureMark = "\x04\x00\x08\x00brownout"
+
 // runPcap implements "brownout pcap", which captures the packets between a pair of nodes such as "n1-n2".
 func runPcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	info, err := runningClusterInfo(ctx, opt.cluster, "pcap")
@@ -21,7 +24,10 @@ func runPcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	}
 	out := escape.RawWriter(console.Stdout)
 	if opt.file != "-" {
-		f, err := owner.OpenFile(opt.file, os.O_RDWR|os.O_TRUNC, 0o666)
+		if err := owner.CheckReplaceable(opt.file, captureMark); err != nil {
+			return &console.UsageError{Err: err}
+		}
+		f, err := owner.OpenFile(opt.file, os.O_RDWR|os.O_TRUNC, 0o600) // The packets hold the logins.
 		if err != nil {
 			return &console.UsageError{Err: err}
 		}

@@ -46,7 +46,7 @@ The format porcupine is porcupine's visualization of one key, as an HTML page.`,
 	f.StringVar(&format, "format", string(export.Parquet),
 		"file format: parquet, csv, openmetrics, hlog, edn, pprof, folded or porcupine")
 	f.StringVar(&key, "key", "", "key that --format porcupine shows (default: that of the first violation)")
-	f.StringVar(&outDir, "out", "", "output directory (required); an earlier export in it is replaced")
+	f.StringVar(&outDir, "out", "", "output directory (required); only an earlier export in it is replaced")
 	return console.WithOutputFlag(cmd, "(the list of files)",
 		func(ctx context.Context, o *console.Output, args []string) error {
 			if outDir == "" {
@@ -94,6 +94,9 @@ func exportRuns(
 			}
 		}
 	})
+	if errors.Is(err, fs.ErrExist) {
+		return &console.UsageError{Err: err}
+	}
 	if err != nil {
 		return err
 	}
