@@ -6,8 +6,10 @@ package plan
 import (
 	"cmp"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"brownout/internal/selector"
@@ -98,6 +100,22 @@ type Target struct {
 	// Restart is the restart policy of the groups that have no policy of their own. It does not apply to jobs.
 	Restart *Restart `json:"restart,omitempty"`
 	Slots   Slots    `json:"slots,omitempty"` // the shards of a Redis Cluster that the scenario's commands set up
+}
+
+// ScenarioDir returns the directory of the scenario's file, which is the base of its relative paths.
+func (p *Plan) ScenarioDir() string {
+	if p.File == "" || strings.HasPrefix(p.File, "builtin:") {
+		return "."
+	}
+	return filepath.Dir(p.File)
+}
+
+// CommandDir returns the working directory of the load tool, and of the checks outside nodes.
+func (p *Plan) CommandDir() string {
+	if filepath.IsAbs(p.WorkDir) {
+		return p.WorkDir
+	}
+	return filepath.Join(p.ScenarioDir(), p.WorkDir)
 }
 
 // A Step is a command that runs once, when all nodes are ready.

@@ -18,6 +18,9 @@ import (
 // subdirectory or link for each run.
 const StoreDir = "runs"
 
+// CampaignLockFile is the file that a sweep, a profile or a search locks in its directory.
+const CampaignLockFile = ".lock"
+
 // latestLink is the name of the symbolic link that points to the newest run in a run store.
 const latestLink = "latest"
 

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"brownout/cluster"
 	"brownout/internal/plan"
@@ -18,7 +16,7 @@ import (
 // ClusterConfig returns the part of a cluster's configuration that the plan determines, with a target for each node
 // group.
 func ClusterConfig(p *plan.Plan) (cluster.Config, error) {
-	groups, err := systems.NewGroups(p.Target, scenarioDir(p.File))
+	groups, err := systems.NewGroups(p.Target, p.ScenarioDir())
 	systems.PrepareWorkload(groups, p.Load.Kind)
 	for i, g := range groups {
 		if g.Serves && err == nil {
@@ -60,14 +58,6 @@ func sharedCPUReason(p *plan.Plan) string {
 		}
 	}
 	return ""
-}
-
-// scenarioDir returns the directory of a scenario file, which is the base of its relative paths.
-func scenarioDir(file string) string {
-	if file == "" || strings.HasPrefix(file, "builtin:") {
-		return "."
-	}
-	return filepath.Dir(file)
 }
 
 // ClientProtocol returns the client protocol of a target and its options.

@@ -36,8 +36,8 @@ type UserCommands struct {
 
 // CheckCommandsExist returns an error if the program or the directory of the load tool or of a check is missing.
 func CheckCommandsExist(p *plan.Plan) error {
-	if info, err := os.Stat(workDirOf(p)); p.WorkDir != "" && (err != nil || !info.IsDir()) {
-		err = fmt.Errorf("%s is not a directory; give its path from the scenario's directory", workDirOf(p))
+	if info, err := os.Stat(p.CommandDir()); p.WorkDir != "" && (err != nil || !info.IsDir()) {
+		err = fmt.Errorf("%s is not a directory; give its path from the scenario's directory", p.CommandDir())
 		return &tool.MissingProgramError{Path: "workdir", Err: err}
 	}
 
@@ -48,7 +48,7 @@ func CheckCommandsExist(p *plan.Plan) error {
 			return nil
 		}
 		if strings.Contains(name, "/") && !filepath.IsAbs(name) {
-			name = filepath.Join(workDirOf(p), name)
+			name = filepath.Join(p.CommandDir(), name)
 			name, _ = filepath.Abs(name) // if Abs fails, LookPath reports the program as missing
 		}
 		_, err := exec.LookPath(name)
@@ -75,18 +75,10 @@ func CheckCommandsExist(p *plan.Plan) error {
 	return nil
 }
 
-// workDirOf returns the working directory of a plan's load tool and checks.
-func workDirOf(p *plan.Plan) string {
-	if filepath.IsAbs(p.WorkDir) {
-		return p.WorkDir
-	}
-	return filepath.Join(scenarioDir(p.File), p.WorkDir)
-}
-
 // newShell writes the hosts file and returns the environment in which the commands run.
 func (u *UserCommands) newShell() (tool.Shell, error) {
 	sh := tool.Shell{
-		Exe: u.Exe, Run: u.Run, Dir: workDirOf(u.Plan), HostsFile: filepath.Join(u.Dir, hostsFileName),
+		Exe: u.Exe, Run: u.Run, Dir: u.Plan.CommandDir(), HostsFile: filepath.Join(u.Dir, hostsFileName),
 		NetNS: u.Cluster.ClientNetNS(),
 	}
 	return sh, WriteHosts(sh.HostsFile, u.Cluster)

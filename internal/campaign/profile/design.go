@@ -11,6 +11,7 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/campaign/inputs"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/history"
@@ -313,6 +314,9 @@ func (d *Design) State(version string) (sweep.State, error) {
 		Shard: d.options.Shard, Settings: settings,
 	}, err
 }
+
+// Inputs returns the programs and files of the profile.
+func (d *Design) Inputs() (*inputs.Set, error) { return inputs.Of(d.basePlan) }
 
 // resolve returns the plan of the user's scenario with another load and timeline.
 func (d *Design) resolve(load, timeline string) (*plan.Plan, error) {

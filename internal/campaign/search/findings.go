@@ -28,6 +28,8 @@ type Findings struct {
 	Started []StartedRun `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
 	// Running is set until the search ends, so that a search that was killed between two runs does not look complete.
 	Running bool `json:"running,omitempty"`
+
+	Earlier []EarlierSearch `json:"earlier,omitempty"` // oldest first
 }
 
 // isUnfinished reports whether the search still runs or was killed. Older reports have only Started.
@@ -53,6 +55,7 @@ func (f *Findings) Resume() {
 			f.FailedRecoveries...),
 		InconclusiveRuns: append([]InconclusiveRun{}, f.InconclusiveRuns...), UncheckedNote: f.UncheckedNote,
 		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started, ReproductionTime: f.ReproductionTime,
+		Earlier: f.Earlier,
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // ReadForResume reads the report of an interrupted search from dir. It returns the zero report if there is none, and an
-// error if the report belongs to another campaign.
+// error if the report belongs to another campaign. The caller must check whether its inputs have changed.
 func ReadForResume[T any](dir string, want shard.Identity, read func(string) (T, shard.Identity, error)) (T, error) {
 	r, have, err := read(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -26,7 +26,10 @@ func ReadForResume[T any](dir string, want shard.Identity, read func(string) (T,
 		have.Name = want.Name
 		have.Hash = want.Hash
 	}
-	if why := have.Mismatch(want); err == nil && why != "" {
+	if want.Inputs == nil { // A dry run has not looked at them.
+		have.Inputs = nil
+	}
+	if why := have.Mismatch(want); err == nil && why != "" && want.ChangesSince(have) == nil {
 		err = fmt.Errorf("%s holds another campaign: %s; choose another directory with --out, or remove this one",
 			dir, why)
 	}

@@ -77,7 +77,7 @@ func (f Findings) Summarize(e Effort, coverage summary.Section) summary.Summary 
 	coverage.Title = "Coverage"
 	coverage.Rows = append(f.effortRows(e), coverage.Rows...)
 	limits := summary.Section{Title: "Limits of this result", Rows: f.limitRows(), IsFootnote: true}
-	s.Sections = append(s.Sections, limits, coverage)
+	s.Sections = slices.Concat(s.Sections, f.earlierSections(), []summary.Section{limits, coverage})
 	return s
 }
 

@@ -12,16 +12,13 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// LockFile is the file that [Lock] creates.
-const LockFile = ".lock"
-
 // Lock takes an exclusive lock on a directory, so that no second campaign runs in it. The lock lasts until the returned
 // file is closed or the process ends.
 func Lock(dir string) (*os.File, error) {
-	if err := run.CheckInsideDir(dir, LockFile); err != nil {
+	if err := run.CheckInsideDir(dir, run.CampaignLockFile); err != nil {
 		return nil, err
 	}
-	f, err := owner.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)
+	f, err := owner.OpenFile(filepath.Join(dir, run.CampaignLockFile), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)
 	if err != nil {
 		return nil, err
 	}

@@ -1,47 +1,12 @@
 package shard
 
 import (
-	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"brownout/internal/run"
 )
-
-// An Identity identifies the campaign (a sweep, hunt, crash test or test suite) and the shard whose results a directory
-// holds.
-type Identity struct {
-	Name    string  `json:"name"`
-	Hash    string  `json:"hash"`           // hash of the scenarios and their overrides
-	Version string  `json:"version"`        // brownout's version
-	Seed    *uint64 `json:"seed,omitempty"` // the campaign's seed; nil matches any seed
-	Shard   Shard   `json:"shard,omitzero"`
-}
-
-// Hash returns a value for [Identity.Hash].
-func Hash(inputs ...any) string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%#v", inputs)))
-}
-
-// Mismatch describes the first difference between two identities. It returns "" if both identify the same shard of the
-// same campaign.
-func (id Identity) Mismatch(o Identity) string {
-	switch {
-	case id.Name != o.Name:
-		return fmt.Sprintf("it is %s, not %s", cmp.Or(id.Name, "unnamed"), cmp.Or(o.Name, "unnamed"))
-	case id.Hash != o.Hash:
-		return "its file or its flags, such as --set, differ"
-	case id.Version != o.Version:
-		return fmt.Sprintf("it was run by brownout %s, not %s", id.Version, o.Version)
-	case id.Seed != nil && o.Seed != nil && *id.Seed != *o.Seed:
-		return fmt.Sprintf("its seed is %d, not %d", *id.Seed, *o.Seed)
-	case id.Shard != o.Shard:
-		return fmt.Sprintf("it is shard %s, not %s", id.Shard, o.Shard)
-	}
-	return ""
-}
 
 // campaignMismatch returns why id does not belong to the same campaign as o, or "" if it does. Unlike
 // [Identity.Mismatch], it ignores the shard's index.

@@ -13,7 +13,9 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/campaign/inputs"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 	"brownout/scenarios"
@@ -43,7 +45,9 @@ type DirFormat struct {
 }
 
 // Reports holds the patterns for the names of a sweep's page, figures and tables.
-var Reports = []string{"sweep.html", "methods.md", "figures", "points.csv", "points.parquet", "runs.csv", "runs.parquet"}
+var Reports = []string{
+	"sweep.html", "methods.md", "figures", "points.csv", "points.parquet", "runs.csv", "runs.parquet",
+}
 
 var sweepDirFormat = DirFormat{
 	Command:    "sweep",
@@ -62,6 +66,8 @@ type State struct {
 	Set     []string `json:"set,omitempty"`
 	Version string   `json:"version"` // brownout's version
 	Shard   Shard    `json:"shard,omitzero"`
+
+	Inputs inputs.Hashes `json:"inputs,omitempty"`
 	// Settings belongs to the command that is built on sweep. A sweep has none.
 	Settings json.RawMessage `json:"settings,omitempty"`
 }
@@ -70,7 +76,13 @@ type State struct {
 type Store struct {
 	Dir   string
 	State State
-	lock  *os.File
+	// Inputs, if set, is checked after each run, so that no curve has the trials of two builds.
+	Inputs *inputs.Set
+	// Restart says why Open has set earlier results aside, and where they are. It is "" if there were none.
+	Restart string
+
+	format DirFormat
+	lock   *os.File
 }
 
 // Open creates or resumes a sweep's directory and locks it. It refuses the directory of another sweep.
@@ -78,35 +90,56 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	return sweepDirFormat.Open(dir, want, source)
 }
 
-// Open creates or resumes a directory of this format and locks it. It refuses the directory of another campaign.
+// Open creates or resumes a directory of this format and locks it. It refuses the directory of another campaign. If an
+// input has changed, it sets the earlier results aside.
 func (f DirFormat) Open(dir string, want State, source []byte) (*Store, error) {
 	want.Schema = f.Schema
 	if err := run.CheckInsideDir(dir, RunsDir); err != nil {
 		return nil, err
 	}
-	if err := owner.MkdirAll(filepath.Join(dir, RunsDir), 0o755); err != nil {
+	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
 	lock, err := shard.Lock(dir)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{Dir: dir, State: want, lock: lock}
-	have, err := f.ReadState(dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		err = f.initialize(dir, want, source)
-	case err == nil:
-		if why := have.Identity().Mismatch(want.Identity()); why != "" {
-			err = fmt.Errorf("%s holds another %s: %s; choose another directory with --out, or remove this one", dir,
-				f.Command, why)
-		}
-	}
-	if err != nil {
+	s := &Store{Dir: dir, State: want, format: f, lock: lock}
+	if err := s.prepare(source); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
+}
+
+// prepare makes the locked directory one of s.State.
+func (s *Store) prepare(source []byte) error {
+	f := s.format
+	have, err := f.ReadState(s.Dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f.initialize(s.Dir, s.State, source)
+	}
+	if err != nil {
+		return err
+	}
+
+	if changed := s.State.Identity().ChangesSince(have.Identity()); changed != nil {
+		earlier := shard.NextEarlierDir(s.Dir)
+		s.Restart = fmt.Sprintf("%s changed, so the %s starts again; the earlier results are in %s",
+			quantity.List(changed, "and"), f.Command, filepath.Join(s.Dir, earlier))
+		files := slices.Concat(f.Reports, []string{RunsDir, f.SourceFile, f.StateFile})
+		if err := shard.SetAside(s.Dir, earlier, files...); err != nil {
+			return err
+		}
+		return f.initialize(s.Dir, s.State, source)
+	}
+
+	if why := have.Identity().Mismatch(s.State.Identity()); why != "" {
+		return fmt.Errorf("%s holds another %s: %s; choose another directory with --out, or remove this one", s.Dir,
+			f.Command, why)
+	}
+	s.State = have // It also knows which files the runs write.
+	return owner.MkdirAll(filepath.Join(s.Dir, RunsDir), 0o755)
 }
 
 // initialize writes the state and the source into a directory that has no state yet.
@@ -117,8 +150,8 @@ func (f DirFormat) initialize(dir string, state State, source []byte) error {
 	if err := owner.CheckUnused(dir, append([]string{f.SourceFile}, f.Reports...)...); err != nil {
 		return err
 	}
-	return errors.Join(run.WriteFile(filepath.Join(dir, f.SourceFile), source),
-		writeJSON(filepath.Join(dir, f.StateFile), state))
+	return errors.Join(owner.MkdirAll(filepath.Join(dir, RunsDir), 0o755),
+		run.WriteFile(filepath.Join(dir, f.SourceFile), source), writeJSON(filepath.Join(dir, f.StateFile), state))
 }
 
 // Close releases the directory's lock.
@@ -126,7 +159,7 @@ func (s *Store) Close() { _ = s.lock.Close() }
 
 // Identity identifies the campaign and its shard.
 func (s State) Identity() shard.Identity {
-	return shard.Identity{Name: s.Name, Hash: s.Hash, Version: s.Version, Shard: s.Shard}
+	return shard.Identity{Name: s.Name, Hash: s.Hash, Version: s.Version, Shard: s.Shard, Inputs: s.Inputs}
 }
 
 // ReadState reads the state of a directory of this format.
@@ -194,7 +227,7 @@ func (s *Store) Run(ctx context.Context, planner Planner, runner Runner, version
 			return done, err
 		}
 		trials, err := runner(ctx, job, dir)
-		if err != nil {
+		if err = cmp.Or(s.recheckInputs(), err); err != nil {
 			return done, err
 		}
 		for i := range trials {
@@ -205,6 +238,28 @@ func (s *Store) Run(ctx context.Context, planner Planner, runner Runner, version
 			return done, err
 		}
 	}
+}
+
+// recheckInputs returns an error if an input changed during the latest run.
+func (s *Store) recheckInputs() error {
+	if s.Inputs == nil {
+		return nil
+	}
+	if changed := s.Inputs.Recheck(s.State.Inputs); changed != nil {
+		return &ChangedError{Inputs: changed, Command: s.format.Command}
+	}
+	return writeJSON(filepath.Join(s.Dir, s.format.StateFile), s.State)
+}
+
+// A ChangedError reports that inputs changed while a campaign ran. The run that they may have affected is left out.
+type ChangedError struct {
+	Inputs  []string
+	Command string
+}
+
+func (e *ChangedError) Error() string {
+	return fmt.Sprintf("%s changed during the %s; run the same command to start again",
+		quantity.List(e.Inputs, "and"), e.Command)
 }
 
 // hostID returns an identifier of this host that all containers on it share. It changes at each boot. Without a boot

@@ -3,6 +3,7 @@ package sweep
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/campaign/inputs"
 	"brownout/internal/run"
 	"brownout/internal/seed"
 	"brownout/scenarios"
@@ -151,5 +153,38 @@ func TestResultsDirectoryIsRejectedIfLockedOrFromADifferentSweep(t *testing.T) {
 		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%+v: %v, want %q", want, err, tt.want)
 		}
+	}
+}
+
+func TestSweepWithChangedInputsStartsAgainAndKeepsTheOldTrials(t *testing.T) {
+	dir := t.TempDir()
+	for i, tt := range []struct {
+		build      string
+		wantTrials int
+		wantSaid   string
+	}{
+		{"old", 0, ""},
+		{"old", 1, ""},
+		{"new", 0, "./store changed, so the sweep starts again; the earlier results are in " + dir + "/earlier-1"},
+		{"new", 1, ""},
+	} {
+		s, err := Open(dir, State{Name: "a", Hash: "1", Inputs: inputs.Hashes{"./store": tt.build}}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Close()
+		if trials, err := ReadTrials(dir); err != nil || len(trials) != tt.wantTrials || s.Restart != tt.wantSaid {
+			t.Errorf("command %d: %d trials, %v, and it says %q", i+1, len(trials), err, s.Restart)
+		}
+
+		runDir := filepath.Join(dir, RunsDir, "block001")
+		err = errors.Join(os.MkdirAll(runDir, 0o755), writeJSON(filepath.Join(runDir, TrialsFile), []Trial{{Run: tt.build}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if kept, err := ReadTrials(filepath.Join(dir, "earlier-1")); err != nil || len(kept) != 1 || kept[0].Run != "old" {
+		t.Errorf("the earlier trials are %+v, %v", kept, err)
 	}
 }

@@ -16,6 +16,7 @@ func TestRunFilesAreAccessedWithoutFollowingSymlinks(t *testing.T) {
 	exempt := map[string]bool{
 		"cmd/brownout/internal/host/pcap_linux.go":       true,
 		"cmd/brownout/internal/scaffold/init_example.go": true,
+		"internal/campaign/inputs/hash.go":               true,
 		"internal/campaign/suite/patterns.go":            true,
 	}
 	tree := treetest.DirFS("../../..")

@@ -79,6 +79,9 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	if !opt.SeedSet {
 		t.Seed = cmp.Or(t.Report.Seed, s.baseScenario.Seed)
 	}
+	if fresh, ok := s.restartIfOutdated(t.Report.Campaign, t.Report.Findings); ok {
+		t.Report = crashtest.Report{Findings: fresh}
+	}
 	t.Campaign.Seed = &t.Seed
 	if !opt.noActions {
 		if t.Actions, err = s.operatorActions(); err != nil {

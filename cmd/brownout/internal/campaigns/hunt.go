@@ -116,6 +116,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 			opt.Seed = uint64(time.Now().UnixNano()) % 1e6
 		}
 	}
+	if fresh, ok := s.restartIfOutdated(h.Report.Campaign, h.Report.Findings); ok {
+		h.Report = hunt.Report{Findings: fresh}
+	}
 	if file == scenarios.Hunted {
 		h.VariedTargetKind = s.baseScenario.Target.Kind
 		if s.Like.Load.Keyed && !slices.ContainsFunc(opt.Overrides, overridesWorkloadOps) {

@@ -20,6 +20,7 @@ import (
 	"brownout/internal/campaign/suite"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
+	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
 
@@ -157,7 +158,7 @@ func mergeSweeps(o *console.Output, dirs []string, opt mergeOptions) error {
 // writes.
 func checkMergeOfSearches(dir, command string) error {
 	isEarlierMerge := owner.HasMark(filepath.Join(dir, command+".json"), searchReportMark) &&
-		!console.IsFile(filepath.Join(dir, shard.LockFile))
+		!console.IsFile(filepath.Join(dir, run.CampaignLockFile))
 	if err := owner.CheckUnused(dir, searchFiles(command)...); err != nil && !isEarlierMerge {
 		return &console.UsageError{Err: err}
 	}

@@ -138,14 +138,22 @@ func runProfile(ctx context.Context, o *console.Output, opt profileOptions) erro
 	if err != nil {
 		return err
 	}
-	if opt.DryRun {
+	inputs, err := d.Inputs()
+	if err == nil {
+		state.Inputs = inputs.Hashes()
+	}
+	if opt.DryRun { // The store need not be installed.
 		return printProfileOutline(o, d, state, dir)
+	}
+	if err != nil {
+		return &console.UsageError{Err: err}
 	}
 	store, err := profile.Open(dir, state, d.Source)
 	if err != nil {
 		return &console.UsageError{Err: err}
 	}
 	defer store.Close()
+	watchInputs(o, store, inputs)
 	outline, err := outlineProfile(d, state, dir)
 	if err != nil {
 		return err
@@ -160,7 +168,7 @@ func runProfile(ctx context.Context, o *console.Output, opt profileOptions) erro
 	}
 	if err != nil && !errors.Is(err, errNoValidTrials) {
 		page := filepath.Join(dir, profilereport.PageFile)
-		saveUnfinished(o, trials, dir, func() error { return writeProfilePage(dir, page) })
+		saveUnfinished(o, err, trials, dir, func() error { return writeProfilePage(dir, page) })
 		return err
 	}
 	if err != nil {

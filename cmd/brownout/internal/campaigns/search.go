@@ -16,8 +16,10 @@ import (
 
 	"brownout/cmd/brownout/internal/console"
 	"brownout/cmd/brownout/internal/execute"
+	"brownout/internal/campaign/inputs"
 	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/escape"
 	"brownout/internal/plan"
 	"brownout/internal/report/summary"
 	"brownout/internal/report/text"
@@ -87,6 +89,7 @@ type faultSearch struct {
 	faultFilter  []string               // the value of --fault
 	noStacks     bool                   // the value of --no-stacks
 	validEntries map[search.Fault]bool  // see [faultSearch.isValidEntry]
+	outdated     *search.EarlierSearch  // the results in the directory, if they must be set aside
 }
 
 // newFaultSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
@@ -136,7 +139,7 @@ func newFaultSearch(
 		Lab: search.Lab{
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{
-				Name: base.Name, Hash: campaignHash(base, file, source), Version: console.Version,
+				Name: base.Name, Hash: shard.Hash(string(source)), Version: console.Version,
 				Shard: part,
 			},
 			Like: search.NewBaseCase(p, opt.recoverTimeout), UncheckedNote: search.DescribeUnchecked(p),
@@ -168,6 +171,11 @@ func newFaultSearch(
 	if err := runner.RequireClusterPrivileges(); err != nil {
 		return nil, err
 	}
+	used, err := inputs.Of(p)
+	if err != nil {
+		return nil, &console.UsageError{Err: scenarios.Locate(err, p, source)}
+	}
+	s.Campaign.Inputs = used.ReadOnlyHashes()
 	s.hostSupports, err = execute.NewFaultSupportCheck(ctx)
 	return s, err
 }
@@ -221,6 +229,18 @@ type searchReport interface {
 	Summary() summary.Summary
 }
 
+// restartIfOutdated reports whether the inputs have changed since the search in the directory ran. It then returns the
+// findings with which the new search begins.
+func (s *faultSearch) restartIfOutdated(stored shard.Identity, found search.Findings) (search.Findings, bool) {
+	changed := s.Campaign.ChangesSince(stored)
+	if changed == nil || s.Campaign.Inputs == nil {
+		return search.Findings{}, false
+	}
+
+	s.outdated = new(found.AsEarlierSearch(shard.NextEarlierDir(s.Dir), changed))
+	return search.Findings{Earlier: append(found.Earlier, *s.outdated)}, true
+}
+
 // execute locks the output directory, calls find and prints the report. find returns the report and its number of
 // runs.
 func (s *faultSearch) execute(ctx context.Context, o *console.Output, find func() (searchReport, int, error)) error {
@@ -243,6 +263,12 @@ func (s *faultSearch) execute(ctx context.Context, o *console.Output, find func(
 	// remove the copies of the nodes' initial disks that a killed search may have left
 	if err := s.series.Close(); err != nil {
 		return &console.UsageError{Err: err}
+	}
+	if s.outdated != nil {
+		if err := s.outdated.SetAside(s.Dir, searchFiles(s.Command)); err != nil {
+			return &console.UsageError{Err: err}
+		}
+		fmt.Fprintf(o.WrappedErrOut(), "starting again: %s\n", escape.SingleLine(s.outdated.Describe()))
 	}
 	s.removeEarlierReports()
 	r, runs, stopped := find()
@@ -285,7 +311,7 @@ func (s *faultSearch) checkOutputDir() error {
 			return fmt.Errorf("%s holds a %s; choose another directory with --out", s.Dir, kind.command)
 		}
 	}
-	if owner.Matching(s.Dir, s.Command+".json", shard.LockFile) != nil {
+	if owner.Matching(s.Dir, s.Command+".json", run.CampaignLockFile) != nil {
 		return nil
 	}
 	return owner.CheckUnused(s.Dir, searchFiles(s.Command)...)

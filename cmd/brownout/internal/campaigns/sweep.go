@@ -99,15 +99,20 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err := runner.RequireClusterPrivileges(); err != nil {
 		return err
 	}
+	inputs, err := d.Inputs()
+	if err != nil {
+		return &console.UsageError{Err: err}
+	}
 	state := sweep.State{
 		Name: sw.Name, Hash: sw.Hash, Set: opt.OverridesWithSeed(), Version: console.Version,
-		Shard: shard,
+		Shard: shard, Inputs: inputs.Hashes(),
 	}
 	store, err := sweep.Open(dir, state, sw.Source)
 	if err != nil {
 		return &console.UsageError{Err: err}
 	}
 	defer store.Close()
+	watchInputs(o, store, inputs)
 	before, err := sweep.ReadTrials(dir)
 	if err != nil {
 		return err
@@ -125,7 +130,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	}, console.Version)
 	if err != nil {
 		d.IsUnfinished = true
-		saveUnfinished(o, trials, dir, func() error { return sweeppage.Write(dir, d, trials) })
+		saveUnfinished(o, err, trials, dir, func() error { return sweeppage.Write(dir, d, trials) })
 	}
 	if errors.Is(err, execute.ErrTimeLimit) {
 		o.PrintError(err.Error())

@@ -14,6 +14,7 @@ import (
 	"brownout/cmd/brownout/internal/console"
 	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/campaign/figure"
+	"brownout/internal/campaign/inputs"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
@@ -76,12 +77,21 @@ func endedOnFullDisk(res run.Result, dir string) bool {
 	return res.Reason == run.DiskFull || (res.Verdict == "" && isDiskFull(dir))
 }
 
-// saveUnfinished writes the page and the tables of a sweep or a profile that ended early, and says how to continue.
-func saveUnfinished(o *console.Output, saved []sweep.Trial, dir string, write func() error) {
+// watchInputs makes a sweep or a profile stop if its inputs change. It says so if they had changed before.
+func watchInputs(o *console.Output, store *sweep.Store, watched *inputs.Set) {
+	store.Inputs = watched
+	if store.Restart != "" {
+		fmt.Fprintln(o.WrappedErrOut(), escape.SingleLine(store.Restart))
+	}
+}
+
+// saveUnfinished writes the page and the tables of a sweep or a profile that cause has ended early, and says how to
+// continue.
+func saveUnfinished(o *console.Output, cause error, saved []sweep.Trial, dir string, write func() error) {
 	if err := write(); err != nil {
 		warn(o, "write the unfinished page: "+err.Error())
 	}
-	if len(saved) > 0 {
+	if _, isOutdated := errors.AsType[*sweep.ChangedError](cause); len(saved) > 0 && !isOutdated {
 		fmt.Fprintf(o.WrappedErrOut(), "%s saved in %s; run the same command to resume\n",
 			quantity.Plural(len(saved), "trial"), dir)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"brownout/cmd/brownout/internal/console"
 	"brownout/cmd/brownout/internal/usage"
+	"brownout/internal/campaign/inputs"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/suite"
 	"brownout/internal/escape"
@@ -103,6 +104,7 @@ func testScenarios(ctx context.Context, patterns []string, opt SuiteOptions) err
 	id := suiteIdentity(all, part)
 	total := len(all)
 	if part.Count > 1 {
+		id.Inputs = suiteInputs(all)
 		all = runsOfShard(all, part)
 		opt.OutDir = cmp.Or(opt.OutDir, part.Dir(run.StoreDir))
 		fmt.Fprintf(o.WrappedErrOut(), "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.OutDir)
@@ -173,14 +175,23 @@ func (opt SuiteOptions) printValidScenarios(o *console.Output, all []LoadedScena
 
 // suiteIdentity identifies a suite by its scenarios, in their order before -shuffle.
 func suiteIdentity(all []LoadedScenario, part shard.Shard) shard.Identity {
-	var inputs []any
+	var parts []any
 	for _, l := range all {
-		inputs = append(inputs, l.Plan.Scenario, string(l.Source))
+		parts = append(parts, l.Plan.Scenario, string(l.Source))
 		if l.flags.SeedSet || l.flags.varySeed { // otherwise the source determines the seed
-			inputs = append(inputs, l.Plan.Seed)
+			parts = append(parts, l.Plan.Seed)
 		}
 	}
-	return shard.Identity{Name: "test", Hash: shard.Hash(inputs...), Version: console.Version, Shard: part}
+	return shard.Identity{Name: "test", Hash: shard.Hash(parts...), Version: console.Version, Shard: part}
+}
+
+// suiteInputs returns the programs and files of a suite, so that merge can tell the shards of two builds apart.
+func suiteInputs(all []LoadedScenario) inputs.Hashes {
+	used, err := inputs.Of(plansOf(all)...)
+	if err != nil {
+		return nil // The run that needs the missing program reports it.
+	}
+	return used.ReadOnlyHashes()
 }
 
 // runsOfShard returns the runs that belong to part, which is this machine's share of the suite.
