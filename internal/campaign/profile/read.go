@@ -36,7 +36,7 @@ func Read(dir string) (Results, error) {
 }
 
 // Merge computes the results of the profile whose shards are in shardDirs. dir is where the results belong. notes lists
-// the skipped and the missing shards.
+// the missing shards.
 func Merge(dir string, shardDirs []string) (r Results, notes []string, err error) {
 	set, err := shard.Gather(shardDirs, func(dir string) (sweep.State, shard.Identity, error) {
 		state, err := DirFormat.ReadState(dir)
@@ -56,7 +56,7 @@ func Merge(dir string, shardDirs []string) (r Results, notes []string, err error
 		}
 	}
 	r.Exclusions = sweep.CountExclusions(r.faultTrials)
-	return r, slices.Concat(set.Skipped, set.Missing), nil
+	return r, set.Missing, nil
 }
 
 // addShard adds the cells and the trials of one shard.

@@ -161,7 +161,8 @@ func (r Results) Verdict() run.Verdict {
 		return run.Violation
 	case len(r.Findings) > 0:
 		return run.Fail
-	case len(r.Suspected) > 0, slices.ContainsFunc(r.Cells, func(c Cell) bool { return c.NotMeasured != "" }):
+	case r.Unfinished, len(r.Suspected) > 0,
+		slices.ContainsFunc(r.Cells, func(c Cell) bool { return c.NotMeasured != "" }):
 		return run.Inconclusive
 	}
 	return run.Pass

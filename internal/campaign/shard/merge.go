@@ -56,13 +56,12 @@ type Part[T any] struct {
 
 // A Set holds the shards of one campaign.
 type Set[T any] struct {
-	Parts []Part[T]
-	// a message for each directory that was skipped, because it repeats a shard or belongs to another campaign
-	Skipped []string
+	Parts   []Part[T]
 	Missing []string // a message for each shard that was not found
 }
 
-// Gather reads dirs and returns the shards of the campaign that most of them belong to.
+// Gather reads the shards of one campaign from dirs. It refuses a directory that repeats a shard, or that belongs to
+// another campaign than most, since leaving it out could drop a finding.
 func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (set Set[T], err error) {
 	states := make([]T, len(dirs))
 	ids := make([]Identity, len(dirs))
@@ -76,11 +75,13 @@ func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (s
 	for i, dir := range dirs {
 		why := ids[i].campaignMismatch(wanted)
 		if other, twice := taken[ids[i].Shard]; why == "" && twice {
+			if filepath.Clean(other) == filepath.Clean(dir) {
+				continue
+			}
 			why = fmt.Sprintf("shard %s was already read from %s", ids[i].Shard, other)
 		}
 		if why != "" {
-			set.Skipped = append(set.Skipped, fmt.Sprintf("skipped %s: %s", dir, why))
-			continue
+			return set, fmt.Errorf("%s cannot be merged: %s; name only the shards of one campaign", dir, why)
 		}
 		taken[ids[i].Shard] = dir
 		set.Parts = append(set.Parts, Part[T]{dir, states[i]})

@@ -36,6 +36,7 @@ type Design struct {
 	Shard             Shard
 	FindsStabilityMap bool // whether the sweep searches for the load above which the store fails metastably
 	IsUnfinished      bool // whether the sweep was stopped before its last trial
+	LacksShards       bool // whether [Merge] did not get all shards
 
 	settings     []Setting
 	controls     []Setting

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// Merge reads a sweep's shards from dirs or their subdirectories. notes lists skipped and missing shards.
+// Merge reads a sweep's shards from dirs or their subdirectories. notes lists incomplete and missing shards.
 func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error) {
 	found, err := findSweepDirs(dirs)
 	if err != nil {
@@ -24,7 +24,6 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	notes = set.Skipped
 	isUnfinished := false
 	for _, part := range set.Parts {
 		dir := part.Dir
@@ -58,6 +57,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 	}
 	d.Shard = Shard{}
 	d.IsUnfinished = isUnfinished
+	d.LacksShards = set.Missing != nil
 	return d, trials, append(notes, set.Missing...), nil
 }
 

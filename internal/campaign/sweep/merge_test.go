@@ -57,15 +57,9 @@ func TestMergeRejectsAbsoluteMetricsFromDifferentHosts(t *testing.T) {
 			dir := t.TempDir()
 			writeShard(t, dir, "1", tt.more, Shard{Index: 1, Count: 2}, "a", 1)
 			writeShard(t, dir, "2", tt.more, Shard{Index: 2, Count: 2}, tt.second, tt.slower)
-			writeShard(t, dir, "3", tt.more, Shard{Index: 2, Count: 2}, "a", 1)
-			writeShard(t, dir, "4", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)
 			d, trials, notes, err := Merge([]string{dir})
-			if err != nil || len(trials) != 16 {
+			if err != nil || len(trials) != 16 || notes != nil {
 				t.Fatalf("%d visits, %v; want 16", len(trials), err)
-			}
-			if all := strings.Join(notes, "\n"); len(notes) != 2 || !strings.Contains(all,
-				"shard 2/2 was already read from") || !strings.Contains(all, "its file or its flags, such as --set, differ") {
-				t.Errorf("notes:\n%s", all)
 			}
 			how, err := d.CheckHostsComparable(trials)
 			if (err == nil) != (tt.err == "") || (err != nil && !strings.Contains(err.Error(), tt.err)) ||
@@ -80,7 +74,7 @@ func TestMergeReportsMissingShards(t *testing.T) {
 	dir := t.TempDir()
 	writeShard(t, dir, "1", varyThreeDelays, Shard{Index: 1, Count: 3}, "a", 1)
 	writeShard(t, dir, "3", varyThreeDelays, Shard{Index: 3, Count: 3}, "a", 1)
-	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil ||
+	if d, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil || !d.LacksShards ||
 		strings.Join(notes, "") != "shard 2 of 3 is missing" {
 		t.Errorf("%q, %v", notes, err)
 	}
@@ -89,17 +83,22 @@ func TestMergeReportsMissingShards(t *testing.T) {
 	}
 }
 
-// If the directories belong to different sweeps, the sweep with the most shards is merged, whatever their order.
-func TestMergeSkipsShardsOfOtherSweeps(t *testing.T) {
-	dir := t.TempDir()
-	writeShard(t, dir, "1", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)
-	writeShard(t, dir, "2", varyThreeDelays, Shard{Index: 1, Count: 3}, "a", 1)
-	writeShard(t, dir, "3", varyThreeDelays, Shard{Index: 1, Count: 2}, "a", 1)
-	writeShard(t, dir, "4", varyThreeDelays, Shard{Index: 2, Count: 2}, "a", 1)
-	_, _, notes, err := Merge([]string{dir})
-	want := "skipped 1: its file or its flags, such as --set, differ\nskipped 2: it is shard 1/3, but the others belong to " +
-		"a split into 2"
-	if got := strings.ReplaceAll(strings.Join(notes, "\n"), dir+"/", ""); err != nil || got != want {
-		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
+func TestMergeRefusesADirectoryThatItWouldHaveToLeaveOut(t *testing.T) {
+	for _, tt := range []struct {
+		source string
+		shard  Shard
+		want   string
+	}{
+		{varyThreeDelays + "repeats: 1\n", Shard{}, "its file or its flags, such as --set, differ"},
+		{varyThreeDelays, Shard{Index: 1, Count: 3}, "it is shard 1/3, but the others belong to a split into 2"},
+		{varyThreeDelays, Shard{Index: 2, Count: 2}, "shard 2/2 was already read from"},
+	} {
+		dir := t.TempDir()
+		writeShard(t, dir, "1", varyThreeDelays, Shard{Index: 1, Count: 2}, "a", 1)
+		writeShard(t, dir, "2", varyThreeDelays, Shard{Index: 2, Count: 2}, "a", 1)
+		writeShard(t, dir, "odd", tt.source, tt.shard, "a", 1)
+		if _, _, _, err := Merge([]string{dir}); err == nil || !strings.Contains(err.Error(), "odd cannot be merged: "+tt.want) {
+			t.Errorf("%v, want %q", err, tt.want)
+		}
 	}
 }

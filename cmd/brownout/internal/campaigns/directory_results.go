@@ -88,6 +88,7 @@ func readSweep(dir string) (d *sweep.Design, trials []sweep.Trial, notes []strin
 		record.Shards = []string{dir}
 	}
 	if d, trials, notes, err = sweep.Merge(record.Shards); err == nil {
+		d.IsUnfinished = d.IsUnfinished || (isMerged && d.LacksShards) // One shard by itself can be finished.
 		d.Metric.Relative = d.Metric.Relative || record.Relative
 	}
 	return d, trials, notes, err

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,13 +34,12 @@ func NewMergeCommand() *cobra.Command {
 		Use:   "merge DIR...",
 		Short: "Merge the shards of a sweep, profile, hunt, crashtest or test",
 		Long: `Merge the shards of a sweep, profile, hunt, crashtest or test that ran on
-several machines. DIR is a shard or a directory of shards. Duplicates and shards
-of another campaign or version are skipped with a warning. A sweep's results
-from different hosts can be merged only if the metrics are relative to each
-host's baseline.
+several machines. DIR is a shard or a directory of shards. A duplicate, or a
+shard of another campaign or build, is refused. A sweep's results from different
+hosts can be merged only if the metrics are relative to each host's baseline.
 
-The exit code is that of the sharded command. With a missing shard, a profile,
-hunt, crashtest or test is at best inconclusive (4).`,
+The exit code is that of the sharded command. With a missing or unfinished
+shard, it is at best inconclusive (4).`,
 		Example: "  brownout merge sweeps/disk-* --out sweeps/disk\n  brownout merge shards --out all",
 		Args:    usage.WithHint(cobra.MinimumNArgs(1)),
 		RunE:    func(_ *cobra.Command, args []string) error { return runMerge(args, opt) },
@@ -90,8 +88,8 @@ func runMerge(dirs []string, opt mergeOptions) error {
 	}
 	for i, m := range kinds {
 		if i != best && len(found[i]) > 0 {
-			warn(o, fmt.Sprintf("skipped %s: a %s, not a %s",
-				strings.Join(found[i], ", "), m.command, kinds[best].command))
+			return &console.UsageError{Err: fmt.Errorf("%s cannot be merged: it is a %s, not a %s; "+
+				"name only the shards of one campaign", found[i][0], m.command, kinds[best].command)}
 		}
 	}
 	return kinds[best].merge(o, found[best], opt)
@@ -113,7 +111,7 @@ func warn(o *console.Output, lines ...string) {
 	}
 }
 
-// gatherShards reads the partial results (shards) in dirs, warns about skipped and missing shards, and creates the
+// gatherShards reads the partial results (shards) in dirs, warns about missing shards, and creates the
 // output directory.
 func gatherShards[T any](
 	o *console.Output, dirs []string, out string, read func(string) (T, shard.Identity, error),
@@ -125,7 +123,7 @@ func gatherShards[T any](
 	if err != nil {
 		return set, &console.UsageError{Err: err}
 	}
-	warn(o, slices.Concat(set.Skipped, set.Missing)...)
+	warn(o, set.Missing...)
 	return set, nil
 }
 
@@ -135,6 +133,7 @@ func mergeSweeps(o *console.Output, dirs []string, opt mergeOptions) error {
 		return &console.UsageError{Err: err}
 	}
 	warn(o, notes...)
+	d.IsUnfinished = d.IsUnfinished || d.LacksShards
 	d.Metric.Relative = d.Metric.Relative || opt.relative
 	how, err := d.CheckHostsComparable(trials)
 	if err != nil {
