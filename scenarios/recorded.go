@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -22,7 +22,7 @@ import (
 // The scenario alone does not always determine the plan. A sweep, for example, removes the faults from its control
 // runs. The plan alone is not enough either, because its secrets are masked.
 type Recorded struct {
-	// Plan is the plan that the run executed, with its secrets restored.
+	// Plan is the plan that the run executed, with its secrets restored. Call [Recorded.Check] before executing it.
 	Plan *plan.Plan
 	// Source is the text of the stored scenario.
 	Source []byte
@@ -31,6 +31,7 @@ type Recorded struct {
 	fallbackSecrets *secret.Set
 	// planFollowsScenario is false if a command changed the timeline after it had resolved the scenario.
 	planFollowsScenario bool
+	differences         []string // where Plan is not what the scenario shows
 }
 
 // OpenRecorded reads the plan and the scenario of the run in dir. version is the version of the program that will
@@ -51,7 +52,11 @@ func OpenRecorded(dir, version string) (*Recorded, error) {
 	if err != nil {
 		return nil, err
 	}
-	if resolved.Load.IsSteered() { // the load tool requests the steps again
+
+	isEdited := resolved.SHA256 != r.Plan.SHA256
+	hasOwnTimeline := !isEdited && isTrialOfCampaign(r.Plan, dir)
+	// The load tool of a steered run requests the steps again, and another version may plan a scenario differently.
+	if resolved.Load.IsSteered() || (r.Plan.Version != version && !isEdited && !hasOwnTimeline) {
 		r.Plan = resolved
 	}
 	if r.Plan, err = restoreSecrets(r.Plan, resolved); err != nil {
@@ -60,9 +65,22 @@ func OpenRecorded(dir, version string) (*Recorded, error) {
 	restoreIntegerParams(r.Plan.Faults, resolved.Faults)
 	r.Plan.Version = version
 	r.Plan.Warnings = resolved.Warnings
-	r.planFollowsScenario = slices.Equal(r.Plan.Phases, resolved.Phases) &&
-		len(r.Plan.Faults) == len(resolved.Faults) && len(r.Plan.Load.Entries) == len(resolved.Load.Entries)
+	r.differences = planDifferences(r.Plan, resolved, hasOwnTimeline)
+	r.planFollowsScenario = !hasOwnTimeline || (slices.Equal(r.Plan.Phases, resolved.Phases) &&
+		len(r.Plan.Faults) == len(resolved.Faults) && len(r.Plan.Load.Entries) == len(resolved.Load.Entries))
 	return r, nil
+}
+
+// Check returns an error if the stored plan is not what the stored scenario shows, as after an edit of either.
+func (r *Recorded) Check() error {
+	if r.differences == nil {
+		return nil
+	}
+
+	const maxNamed = 5
+	return fmt.Errorf("the run in %s cannot be repeated, because its %s and its %s differ in %s; "+
+		"to run the scenario as it is now, add --seed %d", r.dir, run.PlanFile, run.ScenarioFile,
+		quantity.List(r.differences[:min(len(r.differences), maxNamed)], "and"), r.Plan.Seed)
 }
 
 // Load is like [Load] for the run's scenario, with the run's seed as the default. Use it for a variation of the run.
@@ -172,15 +190,7 @@ func isMasked(text string) bool { return strings.Contains(text, secret.Placehold
 
 // restoreSecrets returns the stored plan with each masked text replaced by the text at the same place in resolved.
 func restoreSecrets(stored, resolved *plan.Plan) (*plan.Plan, error) {
-	var trees [2]any
-	for i, p := range []*plan.Plan{stored, resolved} {
-		decoder := json.NewDecoder(bytes.NewReader(plan.Encode(p)))
-		decoder.UseNumber() // a float64 cannot hold every seed
-		if err := decoder.Decode(&trees[i]); err != nil {
-			return nil, err
-		}
-	}
-	encoded, err := json.Marshal(unmaskJSON(trees[0], trees[1]))
+	encoded, err := json.Marshal(unmaskJSON(jsonTree(stored), jsonTree(resolved)))
 	if err != nil {
 		return nil, err
 	}

@@ -73,6 +73,9 @@ func TestRecordedRunHasItsOriginalPlanInAnyDirectory(t *testing.T) {
 			if diff := cmp.Diff(string(plan.Encode(want)), string(plan.Encode(got.Plan))); diff != "" {
 				t.Errorf("plan (-recorded +opened):\n%s", diff)
 			}
+			if err := got.Check(); err != nil {
+				t.Error(err)
+			}
 			if diff := cmp.Diff(want.Faults[0].Params, got.Plan.Faults[0].Params); diff != "" {
 				t.Errorf("types of parameters (-recorded +opened):\n%s", diff)
 			}
@@ -103,16 +106,71 @@ func TestRecordedRunTakesASecretOfTheCommandLineOnlyFromTheEnvironment(t *testin
 
 func TestRecordedRunWithAnotherTimelineThanItsScenarioCannotBeVaried(t *testing.T) {
 	p := recordRun(t, "traced.yaml")
-	p.Faults = nil
+	p.ComparedFaults, p.Faults = p.Faults, nil
 	if err := os.WriteFile("r/"+run.PlanFile, plan.Encode(p), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	got, err := OpenRecorded("r", "v")
-	if err != nil || len(got.Plan.Faults) != 0 {
+	if err != nil || len(got.Plan.Faults) != 0 || got.Check() != nil {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	if _, _, err := got.Load(nil); err == nil || !strings.Contains(err.Error(), "only be repeated unchanged") {
 		t.Errorf("error %v", err)
+	}
+}
+
+func TestRecordedRunThatItsScenarioDoesNotShowIsRefused(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		editPlan   func(*plan.Plan)
+		editSource func(string) string
+		want       string // "" if the run can be repeated
+	}{
+		{name: "a comment", editSource: func(s string) string { return "# mine\n" + s }},
+		{
+			name:       "another delay in the scenario",
+			editSource: func(s string) string { return strings.Replace(s, "20ms", "30ms", 1) },
+			want:       "differ in faults[0].params.add_ns; to run the scenario as it is now, add --seed 9",
+		},
+		{
+			name:     "another command in the plan",
+			editPlan: func(p *plan.Plan) { p.Checks = []plan.Check{{Name: "c", Command: []string{"true"}}} },
+			want:     "differ in checks;",
+		},
+		{
+			name: "another command in a sweep's control",
+			editPlan: func(p *plan.Plan) {
+				p.ComparedFaults, p.Faults = p.Faults, nil
+				p.Actions = []plan.Fix{{ID: "a1", Commands: &plan.Commands{Run: []string{"true"}}}}
+			},
+			want: "differ in the commands of a1;",
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := recordRun(t, "child.yaml")
+			source, err := os.ReadFile("r/" + run.ScenarioFile)
+			if tt.editPlan != nil {
+				tt.editPlan(p)
+			} else {
+				source = []byte(tt.editSource(string(source)))
+			}
+			err = errors.Join(err, os.WriteFile("r/"+run.ScenarioFile, source, 0o644),
+				run.WriteFile("r/"+run.PlanFile, plan.Encode(p)))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			got, err := OpenRecorded("r", "v")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := got.Check(); (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
+				t.Errorf("error %v, want %q", err, tt.want)
+			}
+			if _, _, err := got.Load(nil); err != nil && tt.editPlan == nil {
+				t.Errorf("the edited scenario cannot be run: %v", err)
+			}
+		})
 	}
 }
 

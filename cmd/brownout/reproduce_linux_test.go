@@ -94,6 +94,9 @@ standing: `+standing)
 				t.Fatal(err)
 			}
 			recordPlan(t, filepath.Join(dir, job.Name), job.Plan, job.Source)
+			if err := os.WriteFile(filepath.Join(dir, job.Name, run.TrialsFile), []byte("[]"), 0o644); err != nil {
+				t.Fatal(err)
+			}
 			checkReproduceLineRepeatsPlan(t, dir, job.Name)
 			trials = trials[len(job.Trials):]
 		}

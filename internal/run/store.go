@@ -18,6 +18,9 @@ import (
 // subdirectory or link for each run.
 const StoreDir = "runs"
 
+// TrialsFile is the file in which a run of a sweep or a profile holds its trials.
+const TrialsFile = "visits.json"
+
 // CampaignLockFile is the file that a sweep, a profile or a search locks in its directory.
 const CampaignLockFile = ".lock"
 

@@ -26,7 +26,7 @@ const (
 	StateFile  = "sweep.json"
 	SourceFile = "sweep.yaml"
 	RunsDir    = "runs"
-	TrialsFile = "visits.json"
+	TrialsFile = run.TrialsFile
 )
 
 // Schema is the format version of sweep.json and of visits.json.

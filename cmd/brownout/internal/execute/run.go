@@ -86,6 +86,9 @@ func loadScenarioOrRun(arg string, opt RunOptions, seedOffset int) (LoadedScenar
 	}
 	set := opt.AllOverrides()
 	if len(set) == 0 && !opt.SeedSet && seedOffset == 0 {
+		if err := recorded.Check(); err != nil {
+			return LoadedScenario{}, &console.UsageError{Err: err}
+		}
 		console.WarnOnce(recorded.Plan.Warnings)
 		return LoadedScenario{recorded.Plan, recorded.Source, opt}, nil
 	}
