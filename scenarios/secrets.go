@@ -161,6 +161,9 @@ func registerSecrets(p *plan.Plan, names []string) {
 	// Ignore the error, because plain data always encodes.
 	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions, p.ActionCommands})
 	s.AddFromPlanJSON(doc)
+	if login := p.Target.Auth; login != nil {
+		s.AddLogin(login.User, login.Password)
+	}
 	for _, name := range namesNeededForVerdict(p) {
 		s.Public(name)
 	}

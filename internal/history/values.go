@@ -5,6 +5,8 @@ import (
 	"hash/crc32"
 	"math"
 	"strings"
+
+	"brownout/internal/escape/secret"
 )
 
 // fillerChar ends the token (such as v17) in a padded value, and makes up the compressible part of the padding. No
@@ -143,8 +145,10 @@ func writeRandomPadding(b *strings.Builder, token string, n int) {
 	}
 }
 
-// markDamaged returns a corrupt value in a form that cannot be mistaken for an intact token such as v17.
+// markDamaged returns a corrupt value in a form that cannot be mistaken for an intact token such as v17. It masks the
+// secrets, since such a value may be an error message that quotes the request.
 func markDamaged(raw string) string {
+	raw = secret.Mask(raw)
 	if len(raw) > maxDamagedBytes {
 		start := strings.ToValidUTF8(raw[:maxDamagedBytes], "?")
 		raw = fmt.Sprintf("%s… (%d bytes, CRC %08x)", start, len(raw), crc32.ChecksumIEEE([]byte(raw)))

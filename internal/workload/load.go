@@ -527,10 +527,10 @@ func (p *pool) applyReply(op *history.Op, req history.Request, rep *history.Repl
 			rep.Data = p.spec.padding().StripPayload(rep.Data)
 		}
 		op.Swapped = rep.Swapped
-		op.Data = history.Payload(op.Kind, req.Data, rep.Data)
+		op.Data = history.Payload(op.Kind, req.Data, maskPayload(rep.Data))
 	case history.Fail, history.Unknown:
 		if op.Kind == history.CAS { // The payload says whether the store was asked.
-			op.Data = history.Payload(op.Kind, req.Data, rep.Data)
+			op.Data = history.Payload(op.Kind, req.Data, maskPayload(rep.Data))
 		}
 	default: // the client set no valid outcome
 		op.Outcome = history.Unknown
@@ -541,6 +541,14 @@ func (p *pool) applyReply(op *history.Op, req history.Request, rep *history.Repl
 			op.Error = errorText(rep.Err)
 		}
 	}
+}
+
+// maskPayload masks the secrets that a store has echoed in the fields of a reply.
+func maskPayload(d history.Data) history.Data {
+	if secret.MaskOutput(string(d)) == string(d) { // This is much faster than parsing each reply.
+		return d
+	}
+	return history.Data(secret.MaskJSON([]byte(d)))
 }
 
 // warn logs an error that does not stop the load.

@@ -103,6 +103,7 @@ var allowedImports = map[[2]string]string{
 	{"scenarios/scenariotest", "internal/analysis/judge"}:    "it returns verdicts",
 	{"scenarios/scenariotest", "internal/report/text"}:       "it prints them",
 	{"internal/run", "internal/escape/secret"}:               "its files are masked as they are written",
+	{"internal/history", "internal/escape/secret"}:           "a corrupt value is masked before it is recorded",
 	{"internal/run", "internal/quantity"}:                    "a changed timeout prints its value",
 	{"internal/plan/delaytrace", "internal/escape/textfile"}: "a recording is a user's text file",
 	{"internal/plan", "internal/selector"}:                   "selectors are validated against its list of nodes",

@@ -1,6 +1,7 @@
 package secret
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -108,6 +109,17 @@ func FuzzMaskJSON(f *testing.F) {
 	})
 }
 
+func TestSecretIsMaskedInTheBase64OfALongerText(t *testing.T) {
+	const password = "madeUp7Qx2Lm9"
+	setSecrets(t, password)
+	for _, user := range []string{"a", "ab", "abc"} {
+		encoded := base64.StdEncoding.EncodeToString([]byte(user + ":" + password + "!"))
+		if masked := Mask(encoded); !strings.Contains(masked, Placeholder) || len(masked) > len(encoded)-len(password) {
+			t.Errorf("the login of %s is masked as %q", user, masked)
+		}
+	}
+}
+
 func TestLabelIsMaskedAlikeInASeriesAndInAnExpectation(t *testing.T) {
 	setSecrets(t, "swordfish", `made"up/1`, "made-up-2", "postgres", "100000")
 	for _, tt := range []struct{ name, value, want string }{
@@ -115,7 +127,7 @@ func TestLabelIsMaskedAlikeInASeriesAndInAnExpectation(t *testing.T) {
 		{"app", "swordfish-db", "***1***-db"},
 		{"app", `made"up/1`, "***2***"},
 		{"app", "made-up-2", "***3***"},
-		{"app", "bWFkZS11cC0y", "***3.1***"},
+		{"app", "bWFkZS11cC0y", "***3.2***"},
 		{"app", "postgres", "postgres"},
 		{"le", "100000", "100000"},
 		{"auth", "postgres", "***4***"},

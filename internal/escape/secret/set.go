@@ -69,6 +69,7 @@ func encodedForms(text string) []string {
 		strings.ReplaceAll(markup, "&#34;", "&quot;"), strings.NewReplacer("&#34;", `"`, "&#39;", "'").Replace(markup),
 		strings.ReplaceAll(text, "'", `'\''`), base64.RawStdEncoding.EncodeToString([]byte(text)),
 	}
+	others = append(others, base64Cores(text)...)
 	// Match each line separately, since a logger prefixes each line of a multi-line key.
 	for line := range strings.Lines(text) {
 		if line := strings.TrimSpace(line); len(line) >= 16 && len(others) < 200 {
@@ -79,6 +80,27 @@ func encodedForms(text string) []string {
 		func(f string) bool { return f == text || chooseMaskScope(f) < chooseMaskScope(text) || f == "" })
 	slices.Sort(others)
 	return append([]string{text}, slices.Compact(others)...)
+}
+
+// base64Cores returns the characters that text contributes to the Base64 of any longer text, such as user:password.
+// They depend on its offset modulo 3. Short ones are left out, because they could occur by chance.
+func base64Cores(text string) (cores []string) {
+	const minCoreLength = 10
+	for offset := range 3 {
+		encoded := base64.StdEncoding.EncodeToString([]byte(strings.Repeat(" ", offset) + text))
+		first, end := (offset*8+5)/6, (offset+len(text))*8/6 // A character holds 6 bits.
+		if end-first >= minCoreLength {
+			cores = append(cores, encoded[first:end])
+		}
+	}
+	return cores
+}
+
+// AddLogin adds the form in which HTTP's Basic scheme sends a user and a password.
+func (s *Set) AddLogin(user, password string) {
+	if password != "" {
+		s.Add("BASIC_LOGIN", base64.StdEncoding.EncodeToString([]byte(user+":"+password)))
+	}
 }
 
 // escapeNonASCII replaces the non-ASCII characters of text with JSON's Unicode escapes.
