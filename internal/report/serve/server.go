@@ -1,14 +1,16 @@
 // Package serve serves a directory of runs to a browser: a searchable list, each run's report, and an overlay of
 // several runs.
 //
-// The server is read-only and reads nothing outside the directory. It shows the contents of runs as text, and refuses
-// requests whose Host header names another site.
+// The server is read-only and reads nothing outside the directory. It shows the contents of runs as text. Every user
+// of a host can connect to it, so it answers only below a random token, and only if the Host header names this site.
 package serve
 
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,6 +32,7 @@ import (
 // A Site serves the runs of one directory.
 type Site struct {
 	runs     runIndex
+	token    string // the first element of every path
 	hostName string // host part of the listen address; may be empty
 	loopback bool   // whether the site listens only on a loopback address
 	// buildSlot is a semaphore that allows only one report or overlay at a time to be built from whole histories.
@@ -47,16 +50,13 @@ func New(folder, address string) (*Site, error) {
 		return nil, err
 	}
 	return &Site{
-		runs: runIndex{root: root, cache: map[string]cachedSummary{}}, hostName: host,
+		runs: runIndex{root: root, cache: map[string]cachedSummary{}}, token: rand.Text(), hostName: host,
 		loopback: isLoopback(host), buildSlot: make(chan struct{}, 1),
 	}, nil
 }
 
 // Close releases the directory.
 func (s *Site) Close() error { return s.runs.root.Close() }
-
-// IsLoopbackOnly reports whether the site is reachable from this host only.
-func (s *Site) IsLoopbackOnly() bool { return s.loopback }
 
 func isLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
@@ -89,17 +89,17 @@ func (s *Site) Handler() http.Handler {
 	mux.HandleFunc("GET /theme.css", serveStylesheet)
 	mux.HandleFunc("GET /runs.json", s.serveList)
 	mux.HandleFunc("GET /beside.json", s.serveOverlay)
-	mux.HandleFunc("GET /runs/{run}", redirectToReport)
+	mux.HandleFunc("GET /runs/{run}", s.redirectToReport)
 	mux.HandleFunc("GET /runs/{run}/"+html.FileName, s.serveReport)
 	mux.HandleFunc("GET /runs/{run}/"+run.ViolationsDir+"/{page}", s.serveViolation)
-	return s.withSecurityChecks(mux)
+	return s.withSecurityChecks(http.StripPrefix("/"+s.token, mux))
 }
 
 // sitePolicy is the Content-Security-Policy that lets a page load resources only from this server.
 const sitePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// withSecurityChecks sets the security headers, and rejects requests with an unexpected Host or a method other than GET
-// and HEAD.
+// withSecurityChecks sets the security headers, and rejects requests with an unexpected Host, without the token, or
+// with a method other than GET and HEAD.
 func (s *Site) withSecurityChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -108,7 +108,13 @@ func (s *Site) withSecurityChecks(next http.Handler) http.Handler {
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-cache")
+
+		token, _, hasSlash := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 		switch {
+		case subtle.ConstantTimeCompare([]byte(token), []byte(s.token)) != 1:
+			http.Error(w, "Open the URL that brownout serve has printed.", http.StatusForbidden)
+		case !hasSlash:
+			http.Redirect(w, r, "/"+token+"/", http.StatusTemporaryRedirect)
 		case !s.acceptsHost(r.Host):
 			http.Error(w, fmt.Sprintf("Host %q is not accepted. To accept it, run: brownout serve --addr NAME:PORT",
 				r.Host), http.StatusMisdirectedRequest)
@@ -190,8 +196,8 @@ func (s *Site) acquireBuildSlot(ctx context.Context) bool {
 const reportPolicy = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // redirectToReport leads to the address from which a report's relative links work.
-func redirectToReport(w http.ResponseWriter, r *http.Request) {
-	http.Redirect(w, r, r.URL.EscapedPath()+"/"+html.FileName, http.StatusTemporaryRedirect)
+func (s *Site) redirectToReport(w http.ResponseWriter, r *http.Request) {
+	http.Redirect(w, r, "/"+s.token+r.URL.EscapedPath()+"/"+html.FileName, http.StatusTemporaryRedirect)
 }
 
 func (s *Site) serveReport(w http.ResponseWriter, r *http.Request) {
@@ -248,12 +254,12 @@ func serveJSON(w http.ResponseWriter, r *http.Request, v any) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
 }
 
-// URL returns the URL of a site that listens on l.
-func URL(l net.Listener) string {
+// URL returns the URL of the site if it listens on l.
+func (s *Site) URL(l net.Listener) string {
 	host := l.Addr().String()
 	// The listener is bound to all addresses, so localhost reaches it.
 	if at, err := netip.ParseAddrPort(host); err == nil && at.Addr().IsUnspecified() {
 		host = fmt.Sprint("localhost:", at.Port())
 	}
-	return (&url.URL{Scheme: "http", Host: host, Path: "/"}).String()
+	return (&url.URL{Scheme: "http", Host: host, Path: "/" + s.token + "/"}).String()
 }

@@ -97,7 +97,8 @@ func openSite(t testing.TB, dir, address string) *Site {
 // get sends a GET request to the site as a local browser would, and returns the status, body and headers.
 func get(s *Site, path string) (int, string, http.Header) {
 	w := httptest.NewRecorder()
-	s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:7777"+path, nil))
+	path = strings.TrimPrefix(path, "/"+s.token) // A redirect's target has it already.
+	s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:7777/"+s.token+path, nil))
 	return w.Code, w.Body.String(), w.Header()
 }
 
@@ -204,11 +205,32 @@ func TestServerRejectsForeignHostHeadersAndWriteMethods(t *testing.T) {
 		{"lab.example:7777", "GET", "lab.example:7777", 200},
 	} {
 		w := httptest.NewRecorder()
-		r := httptest.NewRequest(tt.method, "/runs.json", nil)
+		s := openSite(t, dir, tt.address)
+		r := httptest.NewRequest(tt.method, "/"+s.token+"/runs.json", nil)
 		r.Host = tt.host
-		openSite(t, dir, tt.address).Handler().ServeHTTP(w, r)
+		s.Handler().ServeHTTP(w, r)
 		if w.Code != tt.want {
 			t.Errorf("at %s: %s for host %q: %d, want %d", tt.address, tt.method, tt.host, w.Code, tt.want)
+		}
+	}
+}
+
+func TestSiteAnswersOnlyBelowItsOwnToken(t *testing.T) {
+	dir := newRunsDir(t)
+	s, other := openSite(t, dir, "127.0.0.1:0"), openSite(t, dir, "127.0.0.1:0")
+	for path, want := range map[string]int{
+		"/" + s.token + "/runs.json":     http.StatusOK,
+		"/" + s.token:                    http.StatusTemporaryRedirect,
+		"/":                              http.StatusForbidden,
+		"/runs.json":                     http.StatusForbidden,
+		"/runs/fail/report.html":         http.StatusForbidden,
+		"/" + other.token + "/runs.json": http.StatusForbidden,
+		"/" + s.token + "x/runs.json":    http.StatusForbidden,
+	} {
+		w := httptest.NewRecorder()
+		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
+		if w.Code != want || (want == http.StatusForbidden && strings.Contains(w.Body.String(), s.token)) {
+			t.Errorf("%s: %d %q, want %d", path, w.Code, w.Body, want)
 		}
 	}
 }
@@ -221,13 +243,14 @@ func TestExternalRunListPageWorksInABrowser(t *testing.T) {
 	}
 	needs.Host(t, needs.Browser("../html/web"))
 	dir := newRunsDir(t)
-	server := httptest.NewServer(openSite(t, dir, "127.0.0.1:0").Handler())
+	s := openSite(t, dir, "127.0.0.1:0")
+	server := httptest.NewServer(s.Handler())
 	defer server.Close()
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), "node", "../html/web/test/serve.js", chromium, server.URL+"/",
+	out, err := exec.CommandContext(t.Context(), "node", "../html/web/test/serve.js", chromium, s.URL(server.Listener),
 		dir).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -256,7 +279,7 @@ func BenchmarkList(b *testing.B) {
 	for b.Loop() {
 		s := openSite(b, dir, "127.0.0.1:0")
 		w := httptest.NewRecorder()
-		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/runs.json", nil))
+		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/"+s.token+"/runs.json", nil))
 		n, _ := io.Copy(io.Discard, w.Body)
 		b.ReportMetric(float64(n)/1e3, "KB")
 	}

@@ -24,7 +24,8 @@ func NewServeCommand() *cobra.Command {
 site has a searchable list of runs, each run's report, and an overlay of several
 runs aligned at their first fault. New runs appear automatically.
 
-The server writes nothing and reads nothing outside the directory.`,
+The URL has a random token, without which the server shows nothing. The server
+writes nothing and reads nothing outside the directory.`,
 		Example: "  brownout serve\n  brownout serve out --addr 127.0.0.1:8080",
 		Args:    usage.WithHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,12 +55,7 @@ func serveRuns(ctx context.Context, dir, address string) error {
 	if err != nil {
 		return &console.UsageError{Err: fmt.Errorf("%w (choose another address with --addr)", err)}
 	}
-	if !s.IsLoopbackOnly() {
-		fmt.Fprintf(console.Stderr,
-			"brownout: WARNING: anyone who can reach %s can read all runs in %s without a password\n",
-			l.Addr(), dir)
-	}
-	fmt.Fprintln(console.Stdout, serve.URL(l))
+	fmt.Fprintln(console.Stdout, s.URL(l))
 	console.NothingToCleanUp.Store(true)
 	return s.Serve(ctx, l)
 }
