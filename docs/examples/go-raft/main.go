@@ -3,9 +3,8 @@
 // The first node starts with -bootstrap, and the others with -join. Every node accepts GET and PUT on /kv/KEY.
 // The service has no authentication, so run it only on a private network.
 //
-// It has the open bugs of hashicorp/raft 1.8.0, which a hunt can report. A deposed leader can lose acknowledged
-// writes (issue 695), unless the transport's SetHeartbeatHandler does nothing. It can also install a snapshot again and
-// again (issue 697).
+// It avoids the bug of hashicorp/raft 1.8.0 that loses writes; see [transport]. A hunt can still report the library's
+// other open bugs, such as a deposed leader that installs a snapshot again and again (issue 697).
 package main
 
 import (
@@ -99,7 +98,7 @@ func startRaft(self raft.Server, dir string, fsm raft.FSM) (*raft.Raft, error) {
 	if err := syncDir(dir); err != nil {
 		return nil, fmt.Errorf("sync the data directory: %w", err)
 	}
-	transport, err := raft.NewTCPTransport(string(self.Address), nil, connsPerPeer, timeout, os.Stderr)
+	tcp, err := raft.NewTCPTransport(string(self.Address), nil, connsPerPeer, timeout, os.Stderr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for other nodes: %w", err)
 	}
@@ -113,8 +112,14 @@ func startRaft(self raft.Server, dir string, fsm raft.FSM) (*raft.Raft, error) {
 	config.SnapshotInterval = snapshotInterval
 	config.SnapshotThreshold = snapshotThreshold
 	config.TrailingLogs = trailingLogs
-	return raft.NewRaft(config, fsm, logs, logs, snapshots, transport)
+	return raft.NewRaft(config, fsm, logs, logs, snapshots, transport{tcp})
 }
+
+// A transport leaves heartbeats to Raft's main loop. The library's own handler changes the term concurrently with that
+// loop, so a deposed leader can lose acknowledged writes (hashicorp/raft, issue 695).
+type transport struct{ *raft.NetworkTransport }
+
+func (transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // isMember reports whether the node has received a configuration that includes it.
 func isMember(node *raft.Raft, self raft.Server) bool {
