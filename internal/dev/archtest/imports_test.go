@@ -147,7 +147,6 @@ var dependencyOwners = []struct {
 	{"github.com/goccy/go-yaml", splitPaths("scenarios"), "YAML is the scenario's form and nobody else's"},
 	{"github.com/hashicorp/raft", splitPaths("kvserver docs/examples"), "only targets know Raft"},
 	{"github.com/hashicorp/raft-wal", splitPaths("kvserver docs/examples/raft-bugs"), "only targets know Raft"},
-	{"github.com/hashicorp/raft-boltdb", splitPaths("docs/examples/go-raft"), "only that example uses it"},
 	{"go.etcd.io/bbolt", splitPaths("kvserver"), "the target's log store"},
 	{"github.com/twmb/avro", splitPaths("kvserver"), "one of the target's codecs"},
 	{"github.com/hashicorp/go-msgpack/v2", splitPaths("kvserver"), "one of the target's codecs"},

@@ -39,7 +39,7 @@ func TestGeneratedIndexOfExamplesIsUpToDate(t *testing.T) {
 	doctest.CheckGenerated(t, "../../../../docs/README.md", "examples", table)
 }
 
-// The example is compiled and linted as a part of this module, which proves little unless the versions are the same.
+// What the manual says of hashicorp/raft's bugs holds for the example only if the versions are the same.
 func TestGoRaftExampleRequiresTheSameRaftAsThisModule(t *testing.T) {
 	e, err := FindExample("go-raft", DefaultScenarioFile)
 	if err != nil {
@@ -54,10 +54,8 @@ func TestGoRaftExampleRequiresTheSameRaftAsThisModule(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, module := range []string{"hashicorp/raft", "hashicorp/raft-boltdb/v2"} {
-		requirement := regexp.MustCompile(module + ` v\S+`)
-		if got, want := requirement.Find(shipped), requirement.Find(own); got == nil || string(got) != string(want) {
-			t.Errorf("the example requires %q, want %q", got, want)
-		}
+	requirement := regexp.MustCompile(`hashicorp/raft v\S+`)
+	if got, want := requirement.Find(shipped), requirement.Find(own); got == nil || string(got) != string(want) {
+		t.Errorf("the example requires %q, want %q", got, want)
 	}
 }
