@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// This file judges a partition by each request of an HTTP load. A method does not prove a write, so a POST that only
-// searches could otherwise hide failing orders.
+// This file judges a partition by each part of the load, since one part could hide the failures of another. The parts
+// are the shards, or the requests of an HTTP load: a POST that only searches does not show that orders succeed.
 
 func hasVerify(r plan.HTTPRequest) bool { return len(r.Verify) > 0 }
 
@@ -35,7 +35,7 @@ func judgeEachRequest(rec *record.Record, all *partitionPeriod, others []run.Fau
 		if !mayWrite(r) {
 			continue
 		}
-		p := judgeRequest(rec, *all, r.Name, others)
+		p := judgePart(rec, *all, func(o *history.Op) bool { return string(o.Kind) == r.Name }, others)
 		if hasVerify(r) && p.Writes > 0 {
 			lacksVerifiedWrite = false
 		}
@@ -53,10 +53,32 @@ func judgeEachRequest(rec *record.Record, all *partitionPeriod, others []run.Fau
 	return worst
 }
 
-// judgeRequest judges a period with progress again, by one request. The gaps of a rare request are long without any
-// stall, so only its failures can change the outcome.
-func judgeRequest(rec *record.Record, p partitionPeriod, name string, others []run.Fault) run.Partition {
-	p.request = name
+// judgeEachShard returns the worst outcome among the shards of a period whose writes together show progress.
+func judgeEachShard(rec *record.Record, all *partitionPeriod, others []run.Fault) run.Partition {
+	worst := all.Partition
+	target := &rec.Plan.Target
+	if target.Shards() == 1 || rec.Plan.Load.HTTP != nil || all.Outcome != run.MajorityProgressed {
+		return worst
+	}
+
+	for shard := range target.Shards() {
+		own := *all
+		own.Leaders = rec.Testbed.Leaders.Reigns(shard, all.Span)
+		isWriteToShard := func(o *history.Op) bool { return !o.Kind.IsRead() && record.ShardOf(target, o.Key) == shard }
+
+		p := judgePart(rec, own, isWriteToShard, others)
+		if slices.Index(OutcomeOrder, p.Outcome) > slices.Index(OutcomeOrder, worst.Outcome) {
+			worst = p
+			worst.Why = fmt.Sprintf("shard %d: %s", shard, p.Why)
+		}
+	}
+	return worst
+}
+
+// judgePart judges a period with progress again, by some of its writes. The gaps of rare writes are long without any
+// stall, so only their failures can change the outcome.
+func judgePart(rec *record.Record, p partitionPeriod, counts func(*history.Op) bool, others []run.Fault) run.Partition {
+	p.counts = counts
 	p.Writes = 0
 	p.LongestGap = 0
 	measureMajorityWrites(rec, &p)
@@ -71,7 +93,7 @@ func judgeRequest(rec *record.Record, p partitionPeriod, name string, others []r
 	if p.Outcome == run.MajorityStalled && !keptFailing {
 		p.Outcome = run.ProgressUnknown
 		p.Reason = run.TooLittleData
-		p.Why = fmt.Sprintf("%s in %s cannot show a stall; raise its weight, or lengthen the partition",
+		p.Why = fmt.Sprintf("%s in %s cannot show a stall; send more of these writes, or lengthen the partition",
 			quantity.Plural(failures, "failure"), quantity.Time(failing.Length()))
 	}
 	return p.Partition

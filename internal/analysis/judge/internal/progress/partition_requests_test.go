@@ -6,12 +6,43 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 // The partition isolates n1 from 10 s to 30 s. Searches, which are POSTs, succeed throughout.
+func TestMajorityIsJudgedByEachShard(t *testing.T) {
+	for outcome, want := range map[history.Outcome]run.PartitionOutcome{
+		history.OK:   run.MajorityProgressed,
+		history.Fail: run.MajorityStalled,
+	} {
+		r := judgetest.NewPartitionRun()
+		r.Plan.Target.Config = map[string]string{"shards": "2"}
+		keys := map[int]string{}
+		for _, key := range strings.Fields("k0 k1 k2 k3 k4 k5 k6 k7") {
+			keys[record.ShardOf(&r.Plan.Target, key)] = key
+		}
+
+		r.Ops = nil
+		for shard, outcome := range []history.Outcome{history.OK, outcome} {
+			first := len(r.Ops)
+			r.AddWrites("n2", history.OK, 0, 10*s)
+			r.AddWrites("n2", outcome, 10*s, 30*s)
+			r.AddWrites("n3", outcome, 10*s, 30*s)
+			for i := first; i < len(r.Ops); i++ {
+				r.Ops[i].Key = keys[shard]
+			}
+		}
+
+		got := assess(r)[0]
+		if got.Outcome != want || strings.HasPrefix(got.Why, "shard 1: ") != (want == run.MajorityStalled) {
+			t.Errorf("writes to shard 1 end with %s: %s: %s; want %s", outcome, got.Outcome, got.Why, want)
+		}
+	}
+}
+
 func TestMajorityIsJudgedByEachHTTPRequest(t *testing.T) {
 	const progress, stall, unknown = run.MajorityProgressed, run.MajorityStalled, run.ProgressUnknown
 	orders := func(node string, outcome history.Outcome, latency int64, calls ...int64) (ops []history.Op) {

@@ -33,7 +33,8 @@ type partitionPeriod struct {
 	run.Partition
 	graph      linkgraph.Graph // the replicas, and all cut links, including those of the clients
 	unverified string          // the id of an active partition fault that was not verified, or ""
-	request    string          // the name of the only HTTP request that counts as a write, or ""
+	// counts selects the writes of one HTTP request or one shard. It is nil if all writes count.
+	counts func(*history.Op) bool
 }
 
 // isCutOff reports whether a node is a replica outside the connected majority.
@@ -64,6 +65,7 @@ func AssessPartitions(rec *record.Record, faults []run.Fault) (out []run.Partiti
 		if p.Cut != "" && p.Length() >= minPartitionLength {
 			measureMajorityWrites(rec, p)
 			decidePartition(rec, p, others)
+			p.Partition = judgeEachShard(rec, p, others)
 			out = append(out, judgeEachRequest(rec, p, others))
 		}
 	}
@@ -93,8 +95,8 @@ func newPartitionPeriod(rec *record.Record, s run.Span, partitions []run.Fault) 
 
 // isWrite reports whether an operation is one of the writes by which a period is judged.
 func isWrite(rec *record.Record, p *partitionPeriod, o *history.Op) bool {
-	if p.request != "" {
-		return string(o.Kind) == p.request
+	if p.counts != nil {
+		return p.counts(o)
 	}
 	if h := rec.Plan.Load.HTTP; h != nil {
 		return slices.ContainsFunc(h.Requests, func(r plan.HTTPRequest) bool {
