@@ -33,6 +33,7 @@ type processPoller struct {
 
 	tracepoints TracepointGroup
 	servers     *serverTracker
+	ioTotals    runningTotals
 
 	roundTicks          int // sampler ticks in one polling round
 	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
@@ -109,6 +110,21 @@ func (p *processPoller) poll() error {
 	return p.readCounters()
 }
 
+// runningTotals turns sums over the living processes into counters that never decrease. A sum drops if a process exits
+// and no listed parent inherits its counts, which a reader would take for a restart from 0.
+type runningTotals struct{ sums, totals map[string]float64 }
+
+// add takes the latest sums, and returns the totals.
+func (r *runningTotals) add(sums map[string]float64) map[string]float64 {
+	totals := make(map[string]float64, len(sums))
+	for name, sum := range sums {
+		totals[name] = r.totals[name] + max(sum-r.sums[name], 0)
+	}
+	r.sums = sums
+	r.totals = totals
+	return totals
+}
+
 // readCounters performs a round that reads the processes' counters as well as the thread states.
 func (p *processPoller) readCounters() (err error) {
 	if p.round >= p.nextListRound || len(p.pids) == 0 {
@@ -156,12 +172,13 @@ func (p *processPoller) readCounters() (err error) {
 		sum.ReadBytes += io.ReadBytes
 		sum.WriteBytes += io.WriteBytes
 	}
-	p.io = map[string]float64{
-		run.IOProcesses: float64(alive), run.IOReadChars: float64(sum.RChar), run.IOWriteChars: float64(sum.WChar),
+	p.io = p.ioTotals.add(map[string]float64{
+		run.IOReadChars: float64(sum.RChar), run.IOWriteChars: float64(sum.WChar),
 		run.IOReadCalls: float64(sum.SyscR), run.IOWriteCalls: float64(sum.SyscW),
 		run.ReadBytes: float64(sum.ReadBytes), run.WriteBytes: float64(sum.WriteBytes),
 		run.MajorFaults: float64(faults),
-	}
+	})
+	p.io[run.IOProcesses] = float64(alive)
 	p.io[run.IOExitedServers] = float64(p.servers.update(names, time.Now()))
 	if threads != len(p.threads) || p.threadExited {
 		if err := p.listThreads(); err != nil {

@@ -114,6 +114,15 @@ func TestThreadsOfFrozenOrStoppedProcessCountAsStopped(t *testing.T) {
 	want(1)
 }
 
+func TestIOTotalKeepsTheCountsOfAProcessThatHasExited(t *testing.T) {
+	var totals runningTotals
+	for _, step := range []struct{ sum, want float64 }{{100, 100}, {150, 150}, {90, 150}, {100, 160}, {0, 160}, {5, 165}} {
+		if got := totals.add(map[string]float64{run.WriteBytes: step.sum})[run.WriteBytes]; got != step.want {
+			t.Errorf("with a sum of %v, the total is %v, want %v", step.sum, got, step.want)
+		}
+	}
+}
+
 // Threads use CPU time, are polled, and exit. The total run time must never decrease.
 func TestTotalCPUTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
 	p := newProcessPoller(nil, selfPids, nil)

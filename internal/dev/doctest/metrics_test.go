@@ -16,8 +16,7 @@ var telemetrySources = []struct{ name, about string }{
 	{run.CgroupSource, "These metrics come from the cgroup that holds a node's processes. A metric that the " +
 		"host's kernel does not provide is left out, and never recorded as 0. PSI is the kernel's pressure " +
 		"stall information."},
-	{run.IOSource, "These metrics count the I/O of a node's running processes. The totals can therefore drop when a " +
-		"process exits."},
+	{run.IOSource, "These metrics count the I/O of a node's processes, including those that have exited."},
 	{run.SchedSource, "These metrics come from the kernel's CPU scheduler. They are summed over a node's " +
 		"threads, including threads that have exited."},
 	{run.KernelSource, "These metrics show what a node's threads waited for, summed over all threads. brownout " +
