@@ -44,7 +44,7 @@ func startProcess(t testing.TB, command []string, j job) *process {
 	j.Dir = newRunDir(t)
 	j.Reproduce = reproduceCommand(t.Name())
 	j.Timeout = testFlag("timeout")
-	_, _ = os.Stat(j.Scenario) // go test then discards its cached result when that file changes
+	watchFiles(j.Scenario)
 
 	p := &process{job: j, cmd: exec.Command(command[0], append(command[1:], "_gotest")...), done: make(chan struct{})}
 	p.cmd.Stdout = &p.output
@@ -69,6 +69,25 @@ func startProcess(t testing.TB, command []string, j job) *process {
 		<-p.done
 	})
 	return p
+}
+
+// watchFiles makes go test discard its cached result when a scenario changes, or a file that it names, such as the
+// store's program. go test notes each file of the module that a test examines.
+func watchFiles(scenario string) {
+	dir := filepath.Dir(scenario)
+	text, err := os.ReadFile(scenario)
+	if err != nil { // It is the text of a scenario, or the name of a built-in one.
+		dir = "."
+		text = []byte(scenario)
+	}
+
+	isSeparator := func(r rune) bool { return strings.ContainsRune(" \t\r\n\"',=@[]{}", r) }
+	for _, word := range strings.FieldsFunc(string(text), isSeparator) {
+		if !filepath.IsAbs(word) {
+			word = filepath.Join(dir, word)
+		}
+		_, _ = os.Stat(word)
+	}
 }
 
 // awaitResult waits for the run, and logs its short result. It ends the test unless the run has a verdict.
