@@ -98,6 +98,8 @@ const (
 	DetailNote  = "detail"  // a detail about the testbed, which the live display does not show
 	// IgnoredCanaryNote records that the store acknowledged a write of the test canary, and did not apply it.
 	IgnoredCanaryNote = "ignored_canary"
+	// SpoiledCheckNote records that brownout could not prepare what the check commands inspect.
+	SpoiledCheckNote = "spoiled_check"
 	// StaleTestReadNote records that a read before the load missed an acknowledged test write.
 	StaleTestReadNote = "stale_test_read"
 	// WorkerCrashNote records that a process of Node, such as a forked worker, crashed while a function was delayed.

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -58,7 +57,7 @@ func withAcknowledged(c plan.Check, path string) plan.Check {
 }
 
 // copyAcknowledgedTo copies the file of acknowledged requests at path to a node, and returns its path there. It returns
-// "" if there is no such file, and after a warning if the copy fails, because the check may not need the file.
+// "" if there is no such file, and after a note if the copy fails, because the check may not need the file.
 func (s *session) copyAcknowledgedTo(n *cluster.Node, path string) (onNode string, remove func()) {
 	if path == "" {
 		return "", func() {}
@@ -69,8 +68,8 @@ func (s *session) copyAcknowledgedTo(n *cluster.Node, path string) (onNode strin
 		onNode, remove, err = n.CopyTempFile("brownout-"+run.AcknowledgedFile, f)
 	}
 	if err != nil {
-		s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(
-			"the check on %s gets no %s: %v; a check without on always gets it", n.Name(), acknowledgedVariable, err)})
+		s.emitNoteOfKind(run.SpoiledCheckNote, "the check on %s gets no %s: %v; a check without on always gets it",
+			n.Name(), acknowledgedVariable, err)
 		return "", func() {}
 	}
 	return onNode, remove

@@ -18,8 +18,8 @@ func (s *session) removeCanaries(ctx context.Context) error {
 
 	left, err := g.RemoveCanaries(ctx, s.loadSpec(), s.checklist.NodesOf(run.CheckReplicaReads), s.servingTimeout())
 	if left > 0 {
-		s.emitWarning("%d canary keys could not be deleted, so the check commands saw them; "+
-			"set workload.canaries: false", left)
+		s.emitNoteOfKind(run.SpoiledCheckNote, "%d canary keys could not be deleted, so the check commands saw "+
+			"them; set workload.canaries: false", left)
 	}
 	return testbed.WrapStepError("remove the canaries", err)
 }

@@ -217,8 +217,9 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 		c.Add(&op)
 	}
 	findings, _ := c.Findings(t.Context(), checker.Options{})
+	_, missingCopies := c.MissingCopies()
 	return fmt.Sprintf("%s %s: %s; %s; %s.", findings[0].Verdict, findings[1].Verdict, findings[0].Why,
-		c.Attempts().Describe(), c.DescribeMissingCopies())
+		c.Attempts().Describe(), missingCopies)
 }
 
 func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {

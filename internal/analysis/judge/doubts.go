@@ -101,6 +101,7 @@ func (j *judgement) collectDoubts() doubts {
 		j.doubtStoreFailure(),
 		j.doubtLoad(),
 		j.doubtIdleTest(),
+		j.doubtCheckInputs(),
 		doubts{{Finding: experiment.FindStarvedPeriod(j.rec, j.res), forbidsPass: true}},
 	)
 	return slices.DeleteFunc(all, func(d doubt) bool { return d.Why == "" })

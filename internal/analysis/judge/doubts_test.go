@@ -131,6 +131,10 @@ func TestDoubtWithholdsOnlyWhatItCanExplain(t *testing.T) {
 		}
 	}
 
+	spoiledCheck := func(_ string, at int64) judgementEdit {
+		return withRecordedEvent(run.Event{T: at, Type: run.Note, Kind: run.SpoiledCheckNote, Text: "x"})
+	}
+
 	inOrder := []judgementEdit{func(j *judgement) {
 		slices.SortStableFunc(j.rec.Events, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })
 	}}
@@ -152,6 +156,7 @@ func TestDoubtWithholdsOnlyWhatItCanExplain(t *testing.T) {
 		{run.NodeEnded, event(run.NodeOOM, run.OOMData{}), "LJO LJO LJO LJO LJO LJO -"},
 		{run.NodeEnded, tracedCrash, "- LJO LJO LJO LJO LJO -"},
 		{run.NodeEnded, removedFault, "LJ - - - - - -"},
+		{run.Undecided, spoiledCheck, "- - - - - LJAO -"},
 		// These follow a lost packet, or a time without requests.
 		{run.TestbedLate, lostPacket, "- - - JO JO JO -"},
 		{run.TooLittleData, idleTest, "- JO - - - - -"},

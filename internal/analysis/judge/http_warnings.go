@@ -14,11 +14,8 @@ import (
 // httpWarnings returns what the checks of an HTTP client have noticed, or could not see.
 func (j *judgement) httpWarnings() []string {
 	warnings := []string{j.rec.History.UnfamiliarReplies.Warning()}
-	if c, ok := j.rec.Checker.(*readback.Checker); ok {
-		warnings = append(warnings, c.DescribeMissingCopies())
-		if j.res.Durability.Verdict == findings.OK {
-			warnings = append(warnings, indirectReadWarning(j.rec, c.WasReadFrom))
-		}
+	if c, ok := j.rec.Checker.(*readback.Checker); ok && j.res.Durability.Verdict == findings.OK {
+		warnings = append(warnings, indirectReadWarning(j.rec, c.WasReadFrom))
 	}
 	return slices.DeleteFunc(warnings, func(text string) bool { return text == "" })
 }

@@ -8,6 +8,7 @@ import (
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/analysis/readback"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -41,6 +42,7 @@ func (j *judgement) weighObservations() {
 		j.observeStaleReplicas(),
 		j.observeOtherStaleReads(),
 		j.observeMissingCanaries(),
+		j.observeMissingCopies(),
 		j.observeIgnoredCanary(),
 		j.observeStaleTestReads(),
 		j.observeRefusals(),
@@ -156,6 +158,22 @@ func (j *judgement) observeMissingCanaries() observation {
 		count:     missing,
 		what:      fmt.Sprintf("%d of %s went missing", missing, quantity.Plural(canaries.Written, "canary key")),
 		howToFail: "to fail on that, expect no acknowledged write is lost",
+	}
+}
+
+// observeMissingCopies returns the acknowledged requests of an HTTP load that some replicas lack.
+func (j *judgement) observeMissingCopies() observation {
+	checker, ok := j.rec.Checker.(*readback.Checker)
+	if !ok {
+		return observation{}
+	}
+
+	count, what := checker.MissingCopies()
+	return observation{
+		check:     run.DurableCheck,
+		count:     count,
+		what:      what,
+		howToFail: "to fail on that, add a verify with on for each replica",
 	}
 }
 

@@ -47,6 +47,17 @@ func (j *judgement) doubtTestbed() doubts {
 	return doubts{d}
 }
 
+// doubtCheckInputs returns a doubt for each time that brownout could not prepare what the check commands inspect.
+func (j *judgement) doubtCheckInputs() (all doubts) {
+	for _, e := range j.rec.Events {
+		if e.Type == run.Note && e.Kind == run.SpoiledCheckNote {
+			found := findings.Finding{Reason: run.Undecided, Why: e.Text}
+			all = append(all, doubt{Finding: found, explains: failedCommand, span: record.AllTime})
+		}
+	}
+	return all
+}
+
 // stepsWithOwnReason lists the reasons that are also the Kind of a [run.StepFailed] event.
 var stepsWithOwnReason = []run.Reason{run.LoginRefused, run.NoCluster}
 

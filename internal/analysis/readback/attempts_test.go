@@ -129,8 +129,8 @@ func TestMissingCopiesAreReportedIfTheTestWritesReachedAllReplicas(t *testing.T)
 			return readBack(payload.ReadBack{Of: 1, Node: node, Replicated: tt.replicated}, "/", count)
 		}
 		c, _ := runChecker(t, verifiedBy(byID), Options{}, ops{sent(1, tt.status), read("n1", tt.n1), read("n2", tt.n2)})
-		got := c.DescribeMissingCopies()
-		if (got != "") != tt.reported || strings.Contains(got, "order 1 is missing on n2;") != tt.reported {
+		_, got := c.MissingCopies()
+		if (got != "") != tt.reported || strings.Contains(got, "order 1 is missing on n2") != tt.reported {
 			t.Errorf("%+v: %q", tt, got)
 		}
 	}

@@ -113,9 +113,9 @@ func (c *Checker) totalOf(r *request, i int) reading {
 	return total
 }
 
-// DescribeMissingCopies describes the acknowledged requests that only some replicas have, although the test writes
-// reached all. It returns "" if there are none.
-func (c *Checker) DescribeMissingCopies() string {
+// MissingCopies counts and describes the acknowledged requests that only some replicas have, although the test writes
+// reached all.
+func (c *Checker) MissingCopies() (count int, description string) {
 	var partial tally
 	for _, r := range c.inOrder {
 		i := slices.IndexFunc(r.effects, func(e effect) bool {
@@ -127,9 +127,9 @@ func (c *Checker) DescribeMissingCopies() string {
 		}
 	}
 	if partial.n == 0 {
-		return ""
+		return 0, ""
 	}
 
-	return fmt.Sprintf("%s reached only some replicas, although the test writes reached all: %s; to count that as a "+
-		"loss, add a verify with on for each replica", quantity.Plural(partial.n, "acknowledged write"), partial.first)
+	return partial.n, fmt.Sprintf("%s reached only some replicas, although the test writes reached all: %s",
+		quantity.Plural(partial.n, "acknowledged write"), partial.first)
 }

@@ -164,7 +164,7 @@ func (s *shortReport) expectationRow(e run.Expectation) verdictRow {
 func (s *shortReport) checkRows() (rows []verdictRow) {
 	r := s.result
 	if r.Load.ReadsBack {
-		rows = append(rows, s.durabilityRow())
+		rows = append(rows, s.withUnclaimed(s.durabilityRow()))
 	} else if !r.Load.Keyed() {
 		rows = append(rows, s.checkRow("consistency", run.NotChecked, r.Consistency.Why))
 	} else if !hasOnlyWorkloadChecks(r) {
