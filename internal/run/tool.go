@@ -65,6 +65,8 @@ type Tool struct {
 	Dropped int64 `json:"dropped_packets,omitempty"`
 	// Multiplexed is set if the link carried HTTP/2, whose replies cannot be matched to requests.
 	Multiplexed bool `json:"multiplexed,omitempty"`
+	// OpaqueReplies is set if the link carried replies in which brownout cannot recognize an error.
+	OpaqueReplies bool `json:"opaque_replies,omitempty"`
 	// LinkLatency is set if the latency percentiles come from a packet capture on the clients' link. The history then
 	// holds the captured round trips as background operations, in addition to the tool's summaries.
 	LinkLatency bool `json:"link_latency,omitempty"`

@@ -29,6 +29,7 @@ var excuses = []excuse{
 	(*judgement).findAuditPauses,
 	(*judgement).findPauseOfTest,
 	(*judgement).findToolDowntime,
+	(*judgement).findOpaqueReplies,
 	(*judgement).findEdgeErrors,
 }
 

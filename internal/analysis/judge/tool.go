@@ -171,6 +171,20 @@ func (j *judgement) findToolDowntime(p record.Expectation, v run.Verdict) findin
 	return findings.Finding{}
 }
 
+// findOpaqueReplies returns a finding if a limit on errors was met, although a reply may have been an unseen error.
+func (j *judgement) findOpaqueReplies(p record.Expectation, v run.Verdict) findings.Finding {
+	t := j.res.Load.Tool
+	isBlind := t != nil && t.Source == run.FromLink && t.OpaqueReplies
+	if !isBlind || p.Err != nil || v != run.Pass || !countsErrors(p) || !isHarderIfSlow(p.Expression) {
+		return findings.Finding{}
+	}
+	return findings.Finding{
+		Reason: run.LoadUnmeasured,
+		Why: "the replies to the load tool are encrypted or of an unknown protocol, so brownout cannot see their " +
+			"errors; set workload.output",
+	}
+}
+
 // findEdgeErrors returns a finding if an expectation's verdict depends on the errors in a load tool's
 // summary that spans the period's edge. The baseline and the recovery need no such check,
 // because the adjacent fault explains those errors.

@@ -210,6 +210,27 @@ func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 	}
 }
 
+func TestLimitOnErrorsCannotPassOnRepliesThatBrownoutCannotRead(t *testing.T) {
+	opaque := run.Tool{Source: run.FromLink, OpaqueReplies: true}
+	for _, tt := range []struct {
+		expect  string
+		verdict run.Verdict
+		tool    run.Tool
+		want    run.Reason
+	}{
+		{"errors in recovery = 0", run.Pass, opaque, run.LoadUnmeasured},
+		{"errors in recovery = 0", run.Fail, opaque, ""},
+		{"errors in recovery > 0", run.Pass, opaque, ""},
+		{"p99 in recovery < 1s", run.Pass, opaque, ""},
+		{"errors in recovery = 0", run.Pass, run.Tool{Source: run.FromLink}, ""},
+		{"errors in recovery = 0", run.Pass, run.Tool{Source: run.FromRequestLines, OpaqueReplies: true}, ""},
+	} {
+		j := newToolJudgement(t, nil, judgetest.OkPutAt(5*s, ms))
+		j.res.Load.Tool = &tt.tool
+		judgetest.AssertEqual(t, tt.expect, j.findOpaqueReplies(parsedExpectationOf(t, tt.expect), tt.verdict).Reason, tt.want)
+	}
+}
+
 // A tool is stalled if it completes no requests, or keeps exiting with errors, at the end of the load.
 func TestStalledLoadToolIsDetected(t *testing.T) {
 	const end = 20 * s

@@ -36,3 +36,24 @@ func TestHTTP2UnderTLSIsRecognizedIfTheClientOffersNothingElse(t *testing.T) {
 		}
 	}
 }
+
+func TestReplyIsOpaqueUnderTLSOrInAnUnknownProtocol(t *testing.T) {
+	for _, tt := range []struct {
+		name, request, reply string
+		want                 bool
+	}{
+		{"HTTP", "GET / HTTP/1.1\r\n\r\n", "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", false},
+		{"Redis", "*1\r\n$4\r\nPING\r\n", "+PONG\r\n", false},
+		{"TLS", string(clientHello(t, nil)), "\x16\x03\x03\x00\x01\x02", true},
+		{"an own protocol", "\xf0\x01 fetch", "\xf0\x02 refused", true},
+	} {
+		l := &linkTracker{emit: func(request) {}}
+		c := &conn{established: true}
+		l.addRequestData(c, segment{head: []byte(tt.request), size: len(tt.request)})
+		l.handleNodeSegment(c, segment{head: []byte(tt.reply), size: len(tt.reply)})
+		l.finishRequest(c)
+		if l.sawOpaqueReply != tt.want {
+			t.Errorf("%s: got %v, want %v", tt.name, l.sawOpaqueReply, tt.want)
+		}
+	}
+}

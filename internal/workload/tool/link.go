@@ -36,6 +36,8 @@ type linkTracker struct {
 	conns     map[[2]netip.AddrPort]*conn // keyed by the client's and the node's address
 	connCount int
 	sawHTTP2  bool
+	// sawOpaqueReply is set once a reply was encrypted, or of an unknown protocol.
+	sawOpaqueReply bool
 }
 
 // A conn is the state of one observed TCP connection from the load tool to a node.
@@ -63,6 +65,8 @@ type conn struct {
 	requestSize int // size of the current request in bytes
 	reader      replyReader
 	lastSent    time.Duration // when the client last sent new bytes
+
+	isEncrypted bool // the client has begun a TLS handshake
 }
 
 func newLinkTracker(nodes map[netip.Addr]string, timeout time.Duration, emit func(request)) *linkTracker {
@@ -159,6 +163,7 @@ func (l *linkTracker) addRequestData(c *conn, s segment) {
 	if isFirstMessage := c.replyCount == 0; isFirstMessage && announcesHTTP2(s.head) {
 		l.sawHTTP2 = true
 	}
+	c.isEncrypted = c.isEncrypted || isTLSHello(s.head)
 	c.requestSize += s.size
 	c.lastSent = s.at
 }
@@ -228,6 +233,7 @@ func (c *conn) isPartlyAnswered() bool {
 func (l *linkTracker) finishRequest(c *conn) {
 	c.inRequest = false
 	c.replyCount++
+	l.sawOpaqueReply = l.sawOpaqueReply || c.isEncrypted || c.reader.newProtocol == nil
 	l.emit(c.current)
 }
 
@@ -285,4 +291,10 @@ func (l *linkTracker) flushIdleConns(now time.Duration, all bool) {
 // isTLSAlert reports whether head looks like a TLS close_notify: an alert record, or a TLS 1.3 record of that size.
 func isTLSAlert(head []byte) bool {
 	return bytes.HasPrefix(head, []byte{21, 3, 3, 0}) || bytes.HasPrefix(head, []byte{23, 3, 3, 0, 19})
+}
+
+// isTLSHello reports whether a segment begins with the record of a ClientHello.
+func isTLSHello(head []byte) bool {
+	const handshakeRecord, clientHello = 22, 1
+	return len(head) > 5 && head[0] == handshakeRecord && head[1] == 3 && head[5] == clientHello
 }

@@ -410,6 +410,7 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.report.Multiplexed = l.link.sawHTTP2
+	l.report.OpaqueReplies = l.link.sawOpaqueReply
 	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(l.completeReport(l.report))})
 	r := l.counts
 	r.Offered = r.Sent

@@ -167,6 +167,7 @@ func (rr *requestRecorder) completeReport(t run.Tool) run.Tool {
 		t.Packets = 0
 		t.Dropped = 0
 		t.Multiplexed = false
+		t.OpaqueReplies = false
 	}
 	return t
 }
