@@ -171,11 +171,13 @@ func (j *judgement) findToolDowntime(p record.Expectation, v run.Verdict) findin
 	return findings.Finding{}
 }
 
-// findOpaqueReplies returns a finding if a limit on errors was met, although a reply may have been an unseen error.
+// findOpaqueReplies returns a finding if a limit was met that unseen errors among the replies could have broken.
 func (j *judgement) findOpaqueReplies(p record.Expectation, v run.Verdict) findings.Finding {
 	t := j.res.Load.Tool
 	isBlind := t != nil && t.Source == run.FromLink && t.OpaqueReplies
-	if !isBlind || p.Err != nil || v != run.Pass || !countsErrors(p) || !isHarderIfSlow(p.Expression) {
+	countsSuccesses := slices.Contains([]string{metric.Throughput, metric.Downtime, metric.TimeToRecover}, p.Metric.Name)
+	needsOutcomes := countsErrors(p) || countsSuccesses
+	if !isBlind || p.Err != nil || v != run.Pass || !needsOutcomes || !isHarderIfSlow(p.Expression) {
 		return findings.Finding{}
 	}
 	return findings.Finding{

@@ -210,7 +210,7 @@ func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 	}
 }
 
-func TestLimitOnErrorsCannotPassOnRepliesThatBrownoutCannotRead(t *testing.T) {
+func TestLimitThatErrorsCouldBreakCannotPassOnRepliesThatBrownoutCannotRead(t *testing.T) {
 	opaque := run.Tool{Source: run.FromLink, OpaqueReplies: true}
 	for _, tt := range []struct {
 		expect  string
@@ -221,6 +221,10 @@ func TestLimitOnErrorsCannotPassOnRepliesThatBrownoutCannotRead(t *testing.T) {
 		{"errors in recovery = 0", run.Pass, opaque, run.LoadUnmeasured},
 		{"errors in recovery = 0", run.Fail, opaque, ""},
 		{"errors in recovery > 0", run.Pass, opaque, ""},
+		{"throughput in recovery > 10/s", run.Pass, opaque, run.LoadUnmeasured},
+		{"throughput in recovery < 10/s", run.Pass, opaque, ""},
+		{"downtime < 1s", run.Pass, opaque, run.LoadUnmeasured},
+		{"time_to_recover(disk.delay) < 1s", run.Pass, opaque, run.LoadUnmeasured},
 		{"p99 in recovery < 1s", run.Pass, opaque, ""},
 		{"errors in recovery = 0", run.Pass, run.Tool{Source: run.FromLink}, ""},
 		{"errors in recovery = 0", run.Pass, run.Tool{Source: run.FromRequestLines, OpaqueReplies: true}, ""},
