@@ -31,17 +31,16 @@ func steeringChecks(rec *record.Record) []run.Check {
 	return []run.Check{c}
 }
 
-// findUntestedCluster returns a finding if the test of a steered run could not have failed because of the cluster or its
-// faults.
+// findUntestedCluster returns a finding if the test of a steered run did not meet the cluster, or did not get a fault
+// or an action that it asked for.
 func (j *judgement) findUntestedCluster() findings.Finding {
 	rec := j.rec
 	if !rec.Plan.Load.IsSteered() {
 		return findings.Finding{}
 	}
 
-	refusals := refusedSteps(rec)
-	if refusals != nil && len(rec.Plan.Faults) == 0 {
-		return findings.Finding{Reason: run.FaultNotFired, Why: "the run had no fault, because " + refusals[0]}
+	if i := slices.IndexFunc(rec.Events, isRefusedStep); i >= 0 {
+		return findings.Finding{Reason: run.FaultNotFired, Why: findings.OneLine(rec.Events[i].Text)}
 	}
 	if rec.FindOp(record.AllTime, func(*history.Op) bool { return true }) == nil {
 		return findings.Finding{
@@ -52,25 +51,15 @@ func (j *judgement) findUntestedCluster() findings.Finding {
 	return findings.Finding{}
 }
 
-func refusedSteps(rec *record.Record) (texts []string) {
-	for _, e := range rec.Events {
-		if e.Type == run.Note && e.Kind == run.RefusedStepNote {
-			texts = append(texts, findings.OneLine(e.Text))
-		}
-	}
-	return slices.Compact(texts)
-}
+func isRefusedStep(e run.Event) bool { return e.Type == run.Note && e.Kind == run.RefusedStepNote }
 
-// steeringWarnings reports the refused requests of a steered run, and the faults that none of its requests met.
+// steeringWarnings reports the faults of a steered run that none of its requests met, or that it asked for none.
 func (j *judgement) steeringWarnings() []string {
 	if !j.rec.Plan.Load.IsSteered() {
 		return nil
 	}
 
-	const maxRefusals = 3
-	warnings := refusedSteps(j.rec)
-	warnings = warnings[:min(len(warnings), maxRefusals)]
-	if warnings == nil && len(j.res.Faults)+len(j.res.Actions) == 0 {
+	if len(j.res.Faults)+len(j.res.Actions) == 0 && !slices.ContainsFunc(j.rec.Events, isRefusedStep) {
 		return []string{"the test requested no fault and no action"}
 	}
 
@@ -80,11 +69,11 @@ func (j *judgement) steeringWarnings() []string {
 			unmet = append(unmet, f.ID)
 		}
 	}
-	if unmet != nil {
-		warnings = append(warnings, fmt.Sprintf(
-			"the test sent no request during %s, so the client impact is not checked", strings.Join(unmet, ", ")))
+	if unmet == nil {
+		return nil
 	}
-	return warnings
+	return []string{fmt.Sprintf(
+		"the test sent no request during %s, so the client impact is not checked", strings.Join(unmet, ", "))}
 }
 
 // heldTestsPackets reports whether a fault on the test's own links met its traffic. That may be only a handshake, which

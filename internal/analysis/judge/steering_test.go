@@ -41,10 +41,9 @@ func TestExitOfASteeringTestJoinsTheVerdict(t *testing.T) {
 		{"no fault", passed, nil, run.AllChecksPassed, "", "the test requested no fault and no action"},
 		{"no effect", passed, edits{unverified, unmet}, run.FaultHadNoEffect, "", ""},
 		{"no request", passed, edits{verified, noRequest}, run.ToolBroken, "sent no request", ""},
-		{"only refusals", passed, edits{refusal, refusal}, run.FaultNotFired, "had no fault", "refused"},
-		{"a refusal and a fault", passed, edits{refusal, planned}, run.AllChecksPassed, "", "refused"},
-		{"a refusal and an action", passed, edits{refusal, acted}, run.FaultNotFired, "had no fault", "refused"},
-		{"a refusal and both", passed, edits{refusal, planned, acted}, run.AllChecksPassed, "", "refused"},
+		{"only refusals", passed, edits{refusal, refusal}, run.FaultNotFired, "refused", ""},
+		{"a refusal and a fault", passed, edits{refusal, planned}, run.FaultNotFired, "refused", ""},
+		{"a refusal and an action", passed, edits{refusal, acted}, run.FaultNotFired, "refused", ""},
 		{
 			"no request during the fault", passed,
 			edits{verified, unmet},
