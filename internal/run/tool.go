@@ -63,7 +63,7 @@ type Tool struct {
 	Packets  int64  `json:"packets,omitempty"`     // packets captured on the clients' link
 	// Dropped counts the packets that the capture missed.
 	Dropped int64 `json:"dropped_packets,omitempty"`
-	// Multiplexed is set if the link carried HTTP/2, whose replies cannot be matched to requests.
+	// Multiplexed is set if the link may have carried HTTP/2, whose replies cannot be matched to requests.
 	Multiplexed bool `json:"multiplexed,omitempty"`
 	// OpaqueReplies is set if the link carried replies in which brownout cannot recognize an error.
 	OpaqueReplies bool `json:"opaque_replies,omitempty"`
@@ -86,7 +86,7 @@ func (t *Tool) UnreliableLatency() string {
 	case t == nil:
 		return ""
 	case t.Multiplexed:
-		return "the load tool speaks HTTP/2, whose replies cannot be matched to requests on the clients' link"
+		return "the load tool speaks or offers HTTP/2, whose replies cannot be matched to requests on the clients' link"
 	case float64(t.Dropped) > MaxDroppedPacketShare*float64(t.Packets+t.Dropped):
 		return fmt.Sprintf("the capture on the clients' link dropped %d of %d packets, so requests are missing",
 			t.Dropped, t.Packets+t.Dropped)

@@ -158,8 +158,8 @@ func TestLoadToolExitsAndUnparsedOutputAreReportedAsErrorsOrWarnings(t *testing.
 			"so requests are missing; let it print its requests (workload.output)"}}},
 		{
 			"multiplexed requests", func(rec *record.Record) { rec.Testbed.Tool.Multiplexed = true },
-			warning("latency is not measured: the load tool speaks HTTP/2, whose replies cannot be matched to " +
-				"requests on the clients' link; let it print its requests (workload.output)"),
+			warning("latency is not measured: the load tool speaks or offers HTTP/2, whose replies cannot be " +
+				"matched to requests on the clients' link; let it print its requests (workload.output)"),
 		},
 		{"unmatched output", format(plan.OutputJSON, run.FromLink, nil), warning(unmatched)},
 		{

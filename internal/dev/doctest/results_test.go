@@ -53,7 +53,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.ReplyUnreadable:        "a reply was malformed, or beyond a limit of the built-in client",
 	run.CheckMissed:            "a check that was listed before the load could not be made at the end",
 	run.CheckNotRun:            "a check command did not start or timed out",
-	run.LoadUnmeasured:         "the load tool speaks HTTP/2, or the capture on its link dropped packets",
+	run.LoadUnmeasured:         "the load tool's link has HTTP/2 or unreadable replies, or packets were missed",
 	run.NoPercentiles:          "the load tool's summaries lack the metric",
 	run.ExpectationUnsupported: "an expectation is from another version",
 	run.LoginRefused:           "a login or a certificate was refused",

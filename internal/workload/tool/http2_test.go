@@ -20,14 +20,15 @@ func clientHello(t *testing.T, protocols []string) []byte {
 	return hello[:n]
 }
 
-func TestHTTP2UnderTLSIsRecognizedIfTheClientOffersNothingElse(t *testing.T) {
+func TestHTTP2UnderTLSIsAssumedIfTheClientOffersIt(t *testing.T) {
 	for _, tt := range []struct {
 		protocols []string
 		want      bool
 	}{
 		{nil, false},
 		{[]string{"http/1.1"}, false},
-		{[]string{"h2", "http/1.1"}, false},
+		{[]string{"h2", "http/1.1"}, true},
+		{[]string{"http/1.1", "h2"}, true},
 		{[]string{"h2"}, true},
 		{[]string{"grpc-exp", "h2"}, true},
 	} {
