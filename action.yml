@@ -11,7 +11,7 @@ inputs:
     description: Stores to build first with `brownout target build`, such as etcd@3.6
     default: ""
   out:
-    description: Directory for the runs, junit.xml and summary.md
+    description: Directory for the runs, junit.xml and summary.md, with a suffix if this job has already used it
     default: brownout-runs
   inconclusive:
     description: "What an inconclusive result (exit 4) does to the job: fail or warn"
@@ -73,10 +73,10 @@ runs:
       uses: actions/upload-artifact@v7
       with:
         name: ${{ steps.test.outputs.artifact }}
-        path: ${{ inputs.out }}
+        path: ${{ steps.test.outputs.out }}
     # A job cannot know which names other jobs use.
     - if: always() && steps.upload.outcome == 'failure'
       uses: actions/upload-artifact@v7
       with:
         name: ${{ steps.test.outputs.spare-artifact }}
-        path: ${{ inputs.out }}
+        path: ${{ steps.test.outputs.out }}

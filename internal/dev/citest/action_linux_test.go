@@ -269,3 +269,17 @@ func TestGitHubActionGivesArtifactsUniqueNames(t *testing.T) {
 		})
 	}
 }
+
+func TestSecondUseOfTheGitHubActionHasItsOwnDirectory(t *testing.T) {
+	t.Parallel()
+	j := newFakeJob(t, "main", t.TempDir())
+	j.installFakeGo("usr/local/bin", requiredGoVersion)
+	for _, dir := range []string{"brownout-runs", "brownout-runs-2"} {
+		j.mustRunAction(map[string]string{"scenarios": "quickstart"})
+		if got := j.expressionValues["steps.test.outputs.out"]; got != dir {
+			t.Errorf("uploaded %q, want %q", got, dir)
+		}
+		_, err := os.Stat(j.path("workspace/" + dir))
+		j.must(err)
+	}
+}
