@@ -83,7 +83,7 @@ func encodedForms(text string) []string {
 }
 
 // base64Cores returns the characters that text contributes to the Base64 of any longer text, such as user:password.
-// They depend on its offset modulo 3. Short ones are left out, because they could occur by chance.
+// They depend on its offset modulo 3. Short ones are left out, because other text could contain them.
 func base64Cores(text string) (cores []string) {
 	const minCoreLength = 10
 	for offset := range 3 {
