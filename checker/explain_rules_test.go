@@ -293,10 +293,10 @@ func TestContradictoryOrderOfTwoWritesIsAViolation(t *testing.T) {
 		}},
 		{"alternating reads", h().put("a", 0, 9).put("b", 0, 9).get("a", 1, 2).get("b", 3, 4).get("a", 5, 6), []string{
 			"non-monotonic read [1 2 3 4 5] at 6",
-			`get#5 found "a" at least 1ms after get#4 had found "b"; op 3 had read the older value ` +
-				`and returned at 0.002000 s, so that value was visible before get#4, which found "b", was called`,
-			`"a" of operation 1 before "b" of operation 2: op 3 had read the older value ` +
-				`and returned at 0.002000 s, so that value was visible before get#4, which found "b", was called`,
+			`get#5 found "a" at least 1ms after get#4 had found "b"; get#4 found "b" at least 1ms after get#3 had ` +
+				`found "a"; the two writes overlap, so either read may be the stale one`,
+			`"a" of operation 1 before "b" of operation 2: ` +
+				"operation 3 returned at 0.002000 s, before operation 4 was called at 0.003000 s",
 			`"b" of operation 2 before "a" of operation 1: ` +
 				"operation 4 returned at 0.004000 s, before operation 5 was called at 0.005000 s",
 		}},
@@ -343,19 +343,19 @@ func TestEqualTimestampsDoNotProveAnOrderOfWrites(t *testing.T) {
 			h().put("a", 0, 9).put("b", 1, 2).get("b", 3, 4).get("a", 10, 11), nil,
 		},
 		{
-			"later read of two concurrent puts is the stale one",
+			"either read of two concurrent puts may be the stale one",
 			h().put("a", 0, 1).put("b", 0, 2).get("a", 3, 4).get("b", 5, 6),
-			[]string{"stale read [1 2 3 4] at 6, 4 missed 1"},
+			[]string{"stale read [1 2 3 4] at 6"},
 		},
 		{
 			"reads of two concurrent puts are called together",
 			h().put("a", 0, 1).put("b", 0, 2).get("a", 3, 4).get("b", 3, 6),
-			[]string{"stale read [1 2 3 4] at 6, 3 missed 2"},
+			[]string{"stale read [1 2 3 4] at 6"},
 		},
 		{
 			"second put is called as the first returns, and both are read",
 			h().put("a", 0, 2).put("b", 2, 3).get("b", 4, 9).get("a", 5, 6),
-			[]string{"stale read [1 2 3 4] at 9, 4 missed 2"},
+			[]string{"stale read [1 2 3 4] at 9"},
 		},
 		{
 			"older put returns as the newer is called, but was read before",

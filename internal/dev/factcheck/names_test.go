@@ -11,14 +11,14 @@ var nameRules = []rule{
 	clause(`on (k\d+)`, func(s *scope, key string) bool { return s.key == key }),
 	clause(`not linearizable`, nil), // The violation that follows is the proof.
 
-	clause(`lost or stale write|missing append|non-monotonic read`, func(s *scope) bool {
-		return s.hasWrite(s.isMissed)
-	}),
+	clause(`lost or stale write|missing append`, func(s *scope) bool { return s.hasWrite(s.isMissed) }),
+	clause(`non-monotonic read`, func(s *scope) bool { return s.hasWrite(s.isMissed) || s.hasDisagreeingReads() }),
 	clause(`lost (?:acknowledged write|append)`, func(s *scope) bool {
 		return s.hasWrite(func(o *op) bool { return o.isAcknowledged() && s.isProvenLost(o) })
 	}),
 	clause(`stale read`, func(s *scope) bool {
-		return s.hasWrite(func(o *op) bool { return s.isMissed(o) && (!s.isGoneAtEnd(o) || s.servesOldCopies()) })
+		isStale := func(o *op) bool { return s.isMissed(o) && (!s.isGoneAtEnd(o) || s.servesOldCopies()) }
+		return s.hasWrite(isStale) || s.hasDisagreeingReads()
 	}),
 	clause(`diverged replica`, func(s *scope) bool {
 		return s.replicasDiffer() && s.hasWrite(func(write *op) bool {
@@ -70,6 +70,22 @@ var holderRules = []rule{
 		func(s *scope, odd, key, holder string) bool {
 			return slices.ContainsFunc(s.writesMissedBy(s.lastRead(odd, key)), s.lastRead(holder, key).returns)
 		}),
+}
+
+// hasDisagreeingReads reports whether the statement blames no single read, and has two that each returned one write
+// and not the other, although the other was done when the read began.
+func (s *scope) hasDisagreeingReads() bool {
+	ops := filter(s.opsOfKey[s.key], func(o *op) bool { return slices.Contains(s.ops, o.ID) })
+	isReadAfter := func(write, other *op) bool {
+		return slices.ContainsFunc(ops, func(read *op) bool {
+			return read.returns(write) && !read.returns(other) && other.done < read.Call
+		})
+	}
+
+	writes := filter(ops, (*op).mayHaveWritten)
+	return s.missed == 0 && slices.ContainsFunc(writes, func(a *op) bool {
+		return slices.ContainsFunc(writes, func(b *op) bool { return isReadAfter(a, b) && isReadAfter(b, a) })
+	})
 }
 
 // lastRead returns a node's last answer for a key, or an empty request.

@@ -97,6 +97,7 @@ var sentenceRules = []rule{
 	clause(`op {n} had read the older value and returned at {time}`, func(s *scope, id int, at figure) bool {
 		return s.pick(func(o *op) bool { return o.ID == int64(id) && o.isRead() && at.is(o.Return) })
 	}),
+	clause(`the two writes overlap, so either read may be the stale one`, (*scope).hasOverlappingWrites),
 	clause(`so that value was visible before {op}(?: of {value}|, which found {value},)? was called`,
 		func(s *scope, o *op, written, found value) bool {
 			isEarlier := s.op.Return < o.Call || s.op.done < o.Call
@@ -200,6 +201,14 @@ func (s *scope) lacks(elements []string, more int) bool {
 
 	isCounted := more == 0 || (len(appends) <= more && more <= len(unnamed))
 	return len(filter(missed, isNamed)) == len(elements) && isCounted
+}
+
+// hasOverlappingWrites reports whether the statement has two writes of which neither was done before the other began.
+func (s *scope) hasOverlappingWrites() bool {
+	writes := filter(s.opsOfKey[s.key], func(o *op) bool { return o.mayHaveWritten() && slices.Contains(s.ops, o.ID) })
+	return slices.ContainsFunc(writes, func(a *op) bool {
+		return slices.ContainsFunc(writes, func(b *op) bool { return a != b && a.Call <= b.done && b.Call <= a.done })
+	})
 }
 
 // earlierDeletes returns the deletes that were sent before the request that was named last.

@@ -64,11 +64,7 @@ func (r *rawRun) misses(read, write *op) bool {
 	base := read.elements[0]
 	ops := r.opsOfKey[read.Key]
 	mayHaveReplacedIt := func(o *op) bool {
-		// Of two concurrent writes, the later one is that which a read returned after both.
-		showsOrder := func(x *op) bool { return x.returns(write) && o.done < x.Call && x.Return < read.Call }
-		isPossible := o.written() == base && o.mayHaveWritten() && o.Call <= read.Return && o.done >= write.Call
-		isConcurrent := write.isAcknowledged() && o.Call <= write.Return
-		return isPossible && (!isConcurrent || !slices.ContainsFunc(ops, showsOrder))
+		return o.written() == base && o.mayHaveWritten() && o.Call <= read.Return && o.done >= write.Call
 	}
 	showsItOnBase := func(o *op) bool {
 		isSwap := o == write && o.Kind == "cas"
