@@ -54,7 +54,7 @@ func awaitRoleOf(ctx context.Context, b *fault.Bench, node string) []cluster.Sta
 	}
 }
 
-// leaderOf returns the member that claims to lead a shard in the highest term.
+// leaderOf returns the node that the selector "leader" chooses in a shard, if that node confirms its role.
 func leaderOf(b *fault.Bench, st []cluster.Status, shard int) (*cluster.Node, error) {
 	names, err := cluster.Select("leader", cluster.Shard(st, shard), nil)
 	if err != nil {

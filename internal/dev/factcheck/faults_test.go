@@ -116,11 +116,19 @@ func (r *rawRun) hasDiscarded(f fault, files string) bool {
 	return isShortFor(files, unsynced) || isShortFor(files, names)
 }
 
-// mayBeCause reports whether a fault lies after the missed write, and after the last read that returned it.
+// mayBeCause reports whether a fault stopped a node after the missed write was sent, and after the last read that
+// returned it before it was missed.
 func (s *scope) mayBeCause(f fault) bool {
 	write := s.missedWrite()
-	isLaterProof := func(o *op) bool { return o.Call > f.End && o.returns(write) && write.Value != nil }
-	return write.Call <= f.End && !slices.ContainsFunc(s.opsOfKey[write.Key], isLaterProof)
+	stop := last(filter(s.eventsOf("node.exited"), func(e event) bool {
+		return slices.Contains(f.Site, e.Node) && e.At <= f.End
+	}))
+
+	misses := s.readsThatMiss(write)
+	isLaterProof := func(o *op) bool {
+		return o.Call > stop.At && o.returns(write) && write.Value != nil && (misses == nil || o.Call < misses[0].Call)
+	}
+	return write.Call <= stop.At && !slices.ContainsFunc(s.opsOfKey[write.Key], isLaterProof)
 }
 
 // isolates reports whether a fault stops a node or cuts it off from a majority, while a majority remains.

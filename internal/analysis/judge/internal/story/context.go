@@ -118,7 +118,8 @@ func (c *cluster) rankFault(s *subject, i int) int {
 	isOnlyOn := func(step run.StoryStep) bool { return slices.Equal(f.nodes(), []string{step.Node}) }
 
 	switch {
-	case f.IsOutage && (isDuringEvidence || slices.ContainsFunc(s.witnesses(), isLastOutageOf)), f.mayDiscardWriteOf(s):
+	case f.IsOutage && (isDuringEvidence || slices.ContainsFunc(s.witnesses(), isLastOutageOf)),
+		c.mayDiscardWriteOf(s, f):
 		return rankDirect
 	case isDuringEvidence && slices.ContainsFunc(s.witnesses(), isOnlyOn):
 		return rankDirect
@@ -129,8 +130,10 @@ func (c *cluster) rankFault(s *subject, i int) int {
 }
 
 // mayDiscardWriteOf reports whether a fault has discarded data that may be as old as a write of the evidence.
-func (f fault) mayDiscardWriteOf(s *subject) bool {
-	isOldEnough := func(step run.StoryStep) bool { return isWrite(step) && suspects.MayHaveLost(f.result, step.At) }
+func (c *cluster) mayDiscardWriteOf(s *subject, f fault) bool {
+	isOldEnough := func(step run.StoryStep) bool {
+		return isWrite(step) && suspects.MayHaveLost(c.rec.Events, f.result, periodOf(step))
+	}
 	hasLostData := f.LostFiles != "" || f.LostAge > 0 || f.effects.Any(plan.LosesSyncedData|plan.DamagesData)
 	return hasLostData && slices.ContainsFunc(s.evidence(), isOldEnough)
 }

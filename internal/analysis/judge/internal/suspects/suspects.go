@@ -12,8 +12,9 @@ import (
 	"brownout/internal/run"
 )
 
-// OfViolation returns the faults that can explain the first violation of the named check. Those ended after the missing
-// write, and after the last correct read of its key. It returns all faults if the violation is not about one key.
+// OfViolation returns the faults that can explain the first violation of the named check. Those struck after the
+// missing write, and after the last correct read of its key. It returns all faults if the violation is not about one
+// key.
 func OfViolation(rec *record.Record, res *run.Result, check string, faults []run.Fault) []run.Fault {
 	var key string
 	var missed run.Overtaken
@@ -33,7 +34,9 @@ func OfViolation(rec *record.Record, res *run.Result, check string, faults []run
 
 	write, lastCorrect := findLastCorrectRead(rec, key, missed, conflictOps)
 	return slices.DeleteFunc(slices.Clone(faults), func(f run.Fault) bool {
-		return f.End < lastCorrect || (write != nil && write.Outcome == history.OK && !MayHaveLost(f, write.Return))
+		isBeforeWrite := write != nil && write.Outcome == history.OK &&
+			!MayHaveLost(rec.Events, f, run.Span{Start: write.Call, End: write.Return})
+		return isBeforeWrite || lastStrike(rec.Events, f) < lastCorrect
 	})
 }
 
@@ -71,11 +74,22 @@ func findLastCorrectRead(
 	return write, calledAt
 }
 
-// MayHaveLost reports whether a fault can have discarded a write that was acknowledged at the given time. It cannot if
-// it had ended by then, or if all that it discarded was written later.
-func MayHaveLost(f run.Fault, acknowledgedAt int64) bool {
+// MayHaveLost reports whether a fault can have discarded a write, given the time from its call to its acknowledgement.
+// It cannot if it struck before the call, or if all that it discarded was written after the acknowledgement.
+func MayHaveLost(events []run.Event, f run.Fault, write run.Span) bool {
 	age := int64(plan.Params(f.Measured).Float(run.LostDataAgeKey))
-	return f.End >= acknowledgedAt && (age == 0 || f.Start-age <= acknowledgedAt)
+	return lastStrike(events, f) >= write.Start && (age == 0 || f.Start-age <= write.End)
+}
+
+// lastStrike returns the last time at which a fault can have discarded data. A fault that ends its nodes lasts until
+// they have started again, but a node loses nothing while it is down.
+func lastStrike(events []run.Event, f run.Fault) int64 {
+	for _, e := range slices.Backward(events) {
+		if e.Type == run.NodeExited && f.Start <= e.T && e.T <= f.End && f.Site().Touches(e.Node) {
+			return e.T
+		}
+	}
+	return f.End
 }
 
 // OfFailure returns the faults from which the store did not restart, for a run that failed for the given reason.

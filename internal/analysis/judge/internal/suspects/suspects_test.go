@@ -96,8 +96,23 @@ func TestPowerLossCannotLoseAWriteThatIsOlderThanAllItDiscarded(t *testing.T) {
 	const acknowledgedAt = 60
 	for age, want := range map[float64]bool{0: true, 39: false, 40: true} {
 		f := run.Fault{Start: 100, End: 200, Measured: map[string]any{run.LostDataAgeKey: age}}
-		if got := MayHaveLost(f, acknowledgedAt); got != want {
+		if got := MayHaveLost(nil, f, run.Span{End: acknowledgedAt}); got != want {
 			t.Errorf("with the age %v: %t, want %t", age, got, want)
+		}
+	}
+}
+
+func TestPowerLossCannotLoseAWriteThatWasSentWhileItsNodesWereDown(t *testing.T) {
+	f := run.Fault{Nodes: []string{"n1", "n2"}, Start: 100, End: 200}
+	events := []run.Event{
+		{T: 105, Type: run.NodeExited, Node: "n1"},
+		{T: 110, Type: run.NodeExited, Node: "n2"},
+		{T: 150, Type: run.NodeExited, Node: "n3"},
+		{T: 300, Type: run.NodeExited, Node: "n1"},
+	}
+	for sentAt, want := range map[int64]bool{90: true, 108: true, 120: false} {
+		if got := MayHaveLost(events, f, run.Span{Start: sentAt, End: 130}); got != want {
+			t.Errorf("sent at %d: %t, want %t", sentAt, got, want)
 		}
 	}
 }
