@@ -71,6 +71,13 @@ func EffectsOf(kind string, p Params) Effects {
 // Effects returns the effects of the fault.
 func (f Fault) Effects() Effects { return EffectsOf(f.Kind, f.Params) }
 
+// OnlyRestarts reports whether a fault restarts its nodes merely to take effect, so that they run while it is active.
+func OnlyRestarts(kind string, p Params) bool {
+	effects := EffectsOf(kind, p)
+	actsOnStoppedNode := SubsystemOf(kind) == SubsystemProcess || effects.Any(LosesUnsyncedData|DamagesData)
+	return effects.Any(EndsProcess) && !actsOnStoppedNode
+}
+
 // OnlyKills reports whether a fault ends processes at once, and leaves them undisturbed while they run.
 func OnlyKills(kind string, p Params) bool {
 	effects := EffectsOf(kind, p)

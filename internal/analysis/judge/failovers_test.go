@@ -50,6 +50,7 @@ func TestOutagesOfTheLeaderAreCountedWithTheirFailovers(t *testing.T) {
 		{"one of its links", "net.partition", "n1>n2 n2>n1", 0, 9 * s, nil},
 		{"its clients", "net.partition", "client>n1", 0, 9 * s, nil},
 		{"no majority", "process.kill", "n1 n2", 0, 9 * s, nil},
+		{"restarted with another clock", "clock.offset", "n1", 0, 3 * s, nil},
 		{"only slow", "net.delay", "n1>n2 n1>n3", 0, 9 * s, nil},
 	} {
 		j := newPassingJudgement(t, withThreeNodes(tt.kind, tt.site), withLeaderFrom(tt.electedAt, "n3"))

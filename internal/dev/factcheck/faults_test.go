@@ -131,9 +131,12 @@ func (s *scope) mayBeCause(f fault) bool {
 	return write.Call <= stop.At && !slices.ContainsFunc(s.opsOfKey[write.Key], isLaterProof)
 }
 
+// otherStops are the kinds that stop a node, apart from those of the family "process".
+var otherStops = []string{"gc.pause", "power.loss", "disk.torn", "disk.damage"}
+
 // isolates reports whether a fault stops a node or cuts it off from a majority, while a majority remains.
 func (r *rawRun) isolates(f fault, node string) bool {
-	if slices.Contains([]string{"process.kill", "process.pause", "gc.pause", "power.loss"}, f.Kind) {
+	if strings.HasPrefix(f.Kind, "process.") || slices.Contains(otherStops, f.Kind) {
 		return slices.Contains(f.Site, node) && 2*len(f.Site) < len(r.nodes())
 	}
 

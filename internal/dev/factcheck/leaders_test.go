@@ -121,7 +121,7 @@ func (r *rawRun) claimsSince(node string, at int64) (since int64, claims bool) {
 }
 
 // hasFailovers counts the faults that took a leader away. One ended in a failover if another node was seen to lead, and
-// a write was sent and acknowledged without the old leader before the fault ended. A short outage may be left out.
+// a write was sent and acknowledged without the old leader before it was back. A short outage may be left out.
 func (s *scope) hasFailovers(failovers, outages int) bool {
 	const short = 600 * millisecond
 	var numOutages, numLong, numFailovers int
@@ -132,6 +132,13 @@ func (s *scope) hasFailovers(failovers, outages int) bool {
 		})
 		if lost == nil {
 			continue
+		}
+
+		for _, e := range slices.Backward(s.eventsOf("node.started")) {
+			if slices.Contains(f.Site, e.Node) && f.Start <= e.At && e.At <= f.End {
+				f.End = e.At
+				break
+			}
 		}
 
 		isSuccessor := func(e event) bool { return f.Start <= e.At && e.At <= f.End && !slices.Contains(lost, e.Node) }

@@ -35,7 +35,7 @@ func screenOf(t *testing.T, res run.Result) string {
 
 // countLine matches the lines of a result's screen that count lost writes or failovers.
 var countLine = regexp.MustCompile(
-	`(?m)^ +(\d+ of \d+ (?:acknowledged writes? |outages? of the leader).*|(?:all|\d+) acknowledged by .*)$`)
+	`(?m)^\w* +(\d+ of \d+ (?:acknowledged writes? |outages? of the leader).*|(?:all|\d+) acknowledged by .*)$`)
 
 // statementsOf returns what brownout says about the violation or the failure of a run. A missed expectation has no
 // story, and its measurement is not checked here.

@@ -105,7 +105,7 @@ func isInShardOf(rec *record.Record, o *history.Op, leader run.LeaderEvent) bool
 
 // leadersLostTo returns the leader of each shard that a fault stopped or cut off from a majority.
 func leadersLostTo(rec *record.Record, f run.Fault) (lost []run.LeaderEvent) {
-	if f.End <= f.Start || !isOutage(rec, f) {
+	if f.End <= f.Start || !isOutage(rec, f) || plan.OnlyRestarts(f.Kind, f.Requested) {
 		return nil
 	}
 

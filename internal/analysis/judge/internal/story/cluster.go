@@ -86,10 +86,8 @@ func (c *cluster) newFault(p periods.Period) fault {
 	f.isAction = e.Type == run.ActionStarted
 	f.IsCrash = !f.isAction && (plan.OnlyKills(e.Kind, e.Requested) || f.effects.Any(plan.LosesUnsyncedData))
 
-	// A node runs for most of the time of a periodic pause, and of a fault that restarts it with another clock or disk.
-	isPeriodic := plan.Params(e.Requested).Has("every_ns")
-	onlyRestarts := f.effects.Any(plan.EndsProcess) && !f.IsCrash && !f.isAction
-	f.IsOutage = experiment.StopsOrCuts(c.rec, f.ID, f.effects, f.Span) && !isPeriodic && !onlyRestarts
+	runsMostly := plan.Params(e.Requested).Has("every_ns") || plan.OnlyRestarts(e.Kind, e.Requested)
+	f.IsOutage = experiment.StopsOrCuts(c.rec, f.ID, f.effects, f.Span) && !runsMostly
 
 	if i := slices.IndexFunc(c.res.Actions, func(a run.Action) bool { return a.ID == f.ID }); i >= 0 {
 		f.IsUnverified = c.res.Actions[i].Verified != run.EffectVerified
