@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/findings"
@@ -87,6 +88,30 @@ func (s *seriesScan) speedup() float64 {
 		return 1
 	}
 	return float64(metric.TotalLength(s.spans)) / float64(max(s.rec.Correction.MeasurableTime(s.spans), 1))
+}
+
+// loadedShare returns the part of the period in which the cluster was under load. It is below 1 if two clusters take
+// turns.
+func (s *seriesScan) loadedShare() float64 {
+	turns := s.rec.Plan.Load.Turns
+	if turns == nil {
+		return 1
+	}
+
+	var loaded time.Duration
+	for _, span := range s.spans {
+		loaded += turns.Offered(time.Duration(span.End)) - turns.Offered(time.Duration(span.Start))
+	}
+	return float64(max(loaded, 1)) / float64(max(metric.TotalLength(s.spans), 1))
+}
+
+// isIdleSample reports whether a gauge was sampled in the other cluster's turn, and would dilute the statistic. An
+// extreme value counts whenever it was seen.
+func (s *seriesScan) isIdleSample(at int64) bool {
+	q, isQuantile := s.Quantile()
+	isTypical := s.Stat == metric.Mean || (isQuantile && q > 0 && q < 1 && !s.isSummary)
+	turns := s.rec.Plan.Load.Turns
+	return isTypical && turns != nil && !turns.Has(time.Duration(at))
 }
 
 // correctsDurations reports whether the scan removes short waits from its samples. It leaves out those in a stall.
@@ -172,7 +197,7 @@ func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
 	g := &gauge{min: math.Inf(1), max: math.Inf(-1)}
 	s.gauges[label] = g
 	return func(t int64, v float64) {
-		if !s.acceptSample(series, t, t-sampleIntervalNanos, t) {
+		if s.isIdleSample(t) || !s.acceptSample(series, t, t-sampleIntervalNanos, t) {
 			return
 		}
 		// A gauge may remember any earlier wait, as a moving average or a maximum does.
@@ -398,7 +423,7 @@ func (s *seriesScan) combineNodeStatistics() metric.SeriesValue {
 	for _, g := range s.increases {
 		delta := g.total * speedup
 		if s.Stat == metric.SeriesRate {
-			delta *= 1e9 / float64(s.rateDuration(g))
+			delta *= 1e9 / (float64(s.rateDuration(g)) * s.loadedShare())
 		}
 		out.Value += delta
 		out.N += g.n

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge/internal/judgetest"
@@ -113,6 +114,26 @@ func TestGaugeStatisticIsComputedPerNodeAndTheMostExtremeIsReported(t *testing.T
 	} {
 		series := metric.Series{Stat: tt.stat, Source: run.RuntimeSource, Name: "queue", Nodes: tt.nodes, Scale: 1}
 		judgetest.AssertEqual(t, tt.name, MeasureSeries(rec, series, []run.Span{{Start: tt.from, End: tt.to}}), tt.want)
+	}
+}
+
+func TestOtherClustersTurnsDoNotDiluteAStatistic(t *testing.T) {
+	// The samples are taken each second from 1 s on. The cluster is loaded from 2 s to 6 s.
+	rec := recordWithSamples(t, slices.Concat(
+		judgetest.RuntimeSamplesOf("n1", "commands", 0, 0, 10, 20, 30, 40, 40, 40),
+		judgetest.RuntimeSamplesOf("n1", "queue", 0, 8, 8, 8, 8, 9, 0, 0),
+	)...)
+	rec.Plan.Load.Turns = &plan.Turns{Slice: 2 * time.Second, Second: true}
+
+	for want, series := range map[float64]metric.Series{
+		10: {Name: "commands", Stat: metric.SeriesRate, Counter: true, Nodes: selector.Leader},
+		40: {Name: "commands", Stat: metric.Increase, Counter: true},
+		8:  {Name: "queue", Stat: metric.Mean},
+		9:  {Name: "queue", Stat: metric.Max},
+	} {
+		series.Source = run.RuntimeSource
+		series.Scale = 1
+		judgetest.AssertEqual(t, series.Stat, MeasureSeries(rec, series, []run.Span{{End: 8 * s}}).Value, want)
 	}
 }
 
