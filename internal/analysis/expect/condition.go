@@ -55,6 +55,9 @@ func (e *evaluation) evalCondition() {
 		e.markInconclusiveIfImprecise(m.Bounds())
 	default:
 		e.compareWithLimit(m.Value, e.expr.Threshold(), e.expr.Unit(), m.Text)
+		if e.expr.Metric.Name == metric.TimeToRecover {
+			e.markInconclusiveIfImprecise(m.Bounds())
+		}
 	}
 	e.result.AtLeast = e.result.Observed != nil && m.IsOnlyBound()
 
@@ -133,7 +136,7 @@ func (e *evaluation) markInconclusiveIfImprecise(low, high float64) {
 		e.result.AddCaveat("the result depends on requests that got no reply within workload.timeout")
 		return
 	}
-	if e.expr.Metric.Name == metric.Downtime {
+	if e.expr.Metric.Name == metric.Downtime && math.IsInf(high, 1) {
 		e.setInconclusive(run.TooLittleData, "%s; the load ended before the outage did: lengthen timeline.recovery",
 			e.result.Why)
 		return
@@ -145,6 +148,9 @@ func (e *evaluation) markInconclusiveIfImprecise(low, high float64) {
 	}
 	if e.expr.Series.Name == metric.Fsync && coarse {
 		known += "; target.disk: slowfs has finer buckets"
+	}
+	if remedy := e.expr.PauseRemedy(); remedy != "" {
+		known += ": " + remedy
 	}
 	e.setInconclusive(run.TooLittleData, "%s; but the data show only that it is %s", e.result.Why, known)
 }

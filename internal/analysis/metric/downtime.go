@@ -63,7 +63,7 @@ func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string)
 	out := Measurement{N: src.Count(m.Ops(), spans).All(), ChangedTimeouts: src.ChangedTimeouts}
 	var worstClass string
 	src.Outages(m.Ops(), func(class string, o opstats.Outage) {
-		if float64(o.Length()) <= out.Value && !o.IsOpenEnded() {
+		if float64(o.Length()) <= out.Low && !o.IsOpenEnded() {
 			return
 		}
 
@@ -71,6 +71,8 @@ func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string)
 		if o.IsOpenEnded() && counted.Length() > 0 && counted.End+faultEdgeSlack >= o.End {
 			out.IsLowerBound = true
 		}
+		certain := counted.Overlap(run.Span{Start: o.Start, End: o.End - o.Untried})
+		out.Low = max(out.Low, float64(certain))
 		if float64(counted.Length()) > out.Value {
 			out.Value, out.Outage, worstClass = float64(counted.Length()), counted, class
 		}
@@ -80,13 +82,23 @@ func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string)
 		return newMeasurementWithoutValue(run.TooLittleData, "no %soperation%s was due %s", opPrefix(m.Op),
 			m.shardSuffix(), periodText)
 	}
-	if out.IsLowerBound {
-		out.Low = out.Value
+	if !out.IsLowerBound {
+		out.High = out.Value
 	}
 	out.Text = fmt.Sprintf("%s %s (%s, from %s)", out.formatTime(), periodText, worstClass,
 		quantity.TimeOffset(out.Outage.Start))
 	out.Text = run.WithTimeouts(out.Text, out.ChangedTimeouts)
 	return out
+}
+
+// PauseRemedy explains why a downtime or a time to recover has a lower end below its value. It returns "" for any other
+// metric.
+func (m Metric) PauseRemedy() string {
+	if m.Name != Downtime && m.Name != TimeToRecover {
+		return ""
+	}
+	return "the load does not show the moment of the recovery; use an open loop, " +
+		"or a load tool that keeps running and prints each request"
 }
 
 // countedPart returns the part of an outage that counts in a period.

@@ -319,6 +319,12 @@ func (q Query) measureRecovery(src Source) Measurement {
 		after = quantity.Time(slowest.Recovery)
 	}
 	out.Value = float64(slowest.Recovery)
+	if src.UntriedRecoveryTime != nil {
+		for _, f := range faults {
+			out.Low = max(out.Low, float64(f.Recovery-src.UntriedRecoveryTime(f)))
+		}
+		out.High = out.Value
+	}
 	out.Text = fmt.Sprintf("%s: back to baseline %s after the heal", slowest.ID, after)
 	return out
 }

@@ -71,6 +71,9 @@ type Source struct {
 	// RecoveryConfirmTime is how long the clients must perform normally before a recovery is confirmed. A recovery
 	// within this time of the run's end is not detected.
 	RecoveryConfirmTime int64
+	// UntriedRecoveryTime returns by how much sooner the store may have recovered from a fault, unseen by the load: while
+	// brownout restarted a load tool, or within one of its summaries. It may be nil.
+	UntriedRecoveryTime func(Fault) int64
 
 	Phases      []run.Phase // only name, start and end are used
 	Faults      []Fault     // all faults, load entries and actions of the plan

@@ -13,10 +13,16 @@ type Outage struct {
 	run.Span
 	Requests int  // the requests that became due in it
 	Unended  bool // no request succeeded afterwards, so the length is a lower bound
+	// Untried is the length of a pause of the load, if the outage ended as soon as the load went on. The store may have
+	// recovered at any time in that pause.
+	Untried int64
 }
 
 // IsOpenEnded reports whether the store was still down when the load ended, and did not merely fail a last request.
 func (o Outage) IsOpenEnded() bool { return o.Unended && o.Length() >= MinNotableOutage }
+
+// maxUnnoticedPause is the longest time between two requests after which the load still counts as continuous.
+const maxUnnoticedPause = MinNotableOutage / 2
 
 // An OutageFinder finds the outages of one class of requests. An outage begins when a request is waiting after the last
 // success, and ends with the next success.
@@ -33,6 +39,8 @@ type OutageFinder struct {
 
 	current     Outage // its End is the time until which a request is waiting
 	isOpen      bool
+	lastDue     int64    // of the requests in the current outage
+	lastPause   run.Span // the latest time in the current outage in which no request became due
 	lastSuccess int64
 	anySuccess  bool
 }
@@ -88,8 +96,12 @@ func (f *OutageFinder) processRequestsBefore(until int64) {
 		}
 
 		if !f.isOpen {
-			f.current, f.isOpen = Outage{Span: request.Span}, true
+			f.open(request.Span)
 		}
+		if request.Start-f.lastDue > maxUnnoticedPause {
+			f.lastPause = run.Span{Start: f.lastDue, End: request.Start}
+		}
+		f.lastDue = request.Start
 		f.current.End = max(f.current.End, request.End)
 		f.current.Requests++
 	}
@@ -101,16 +113,27 @@ func (f *OutageFinder) processSuccess(at int64) {
 		return
 	}
 
+	if at-f.lastPause.End <= maxUnnoticedPause {
+		f.current.Untried = f.lastPause.Length()
+	}
+
 	waitingUntil := f.current.End
 	f.closeAt(at)
 	if waitingUntil > at {
-		f.current, f.isOpen = Outage{Span: run.Span{Start: at, End: waitingUntil}}, true
+		f.open(run.Span{Start: at, End: waitingUntil})
 	}
 }
 
 // wasIdleUntil reports whether the time since the last request is too long to count as down.
 func (f *OutageFinder) wasIdleUntil(t int64) bool {
-	return f.endsWhenIdle && t-f.current.End > MinNotableOutage/2
+	return f.endsWhenIdle && t-f.current.End > maxUnnoticedPause
+}
+
+func (f *OutageFinder) open(waiting run.Span) {
+	f.isOpen = true
+	f.current = Outage{Span: waiting}
+	f.lastDue = waiting.Start
+	f.lastPause = run.Span{}
 }
 
 func (f *OutageFinder) closeAt(end int64) {

@@ -31,7 +31,7 @@ func FindSummaries(ops *history.Table) Summaries {
 	}
 
 	// The timeline cuts the first and the last summary short, and a single request shows only an interval's middle.
-	typical := all.typicalLength()
+	typical := all.TypicalLength()
 	numbers := slices.Sorted(maps.Keys(all))
 	for i, number := range numbers {
 		interval := all[number]
@@ -87,7 +87,7 @@ func (all Summaries) Trim(period []run.Span) (trimmed []run.Span) {
 	}
 
 	// Summaries arrive with jitter, so a shorter gap between two of them is not a summary without requests.
-	minIdleTime := all.typicalLength() / 2
+	minIdleTime := all.TypicalLength() / 2
 	for _, span := range period {
 		rest := span
 		hasSummary := false
@@ -126,8 +126,8 @@ func (all Summaries) NoneWithin(period []run.Span) bool {
 	return all != nil && len(all.Trim(period)) == 0
 }
 
-// typicalLength returns the usual length of an interval. It is above the median, because some intervals are cut short.
-func (all Summaries) typicalLength() int64 {
+// TypicalLength returns the usual length of an interval. It is above the median, because some intervals are cut short.
+func (all Summaries) TypicalLength() int64 {
 	var lengths []int64
 	for _, interval := range all {
 		if interval.Length() > 0 {

@@ -45,6 +45,8 @@ func markInconclusiveIfImprecise(q metric.Gate, a, b []metric.Measurement, margi
 	case estimateChange(q, a, b, out.Risk, margin).Finding == out.Finding:
 	case q.IsLatency():
 		out.markInconclusive(unansweredText)
+	case q.PauseRemedy() != "":
+		out.markInconclusive(q.PauseRemedy())
 	default:
 		out.markInconclusive("the histogram's buckets are too wide for this limit: use mean, or a wider limit")
 	}

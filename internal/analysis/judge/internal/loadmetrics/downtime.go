@@ -2,10 +2,12 @@ package loadmetrics
 
 import (
 	"math"
+	"slices"
 
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
+	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -23,6 +25,9 @@ func findOutages(rec *record.Record, ops metric.Ops, found func(class string, o 
 		if names[class] == "" {
 			names[class] = class.Describe(target.Shards())
 		}
+		if isToolsOwnPause := rec.Plan.Load.Tool != nil && lastToolExit(rec, o.Span) == nil; isToolsOwnPause {
+			o.Untried = 0
+		}
 		found(names[class], o)
 	})
 	availability.ShardOf = func(key string) int { return record.ShardOf(target, key) }
@@ -38,6 +43,30 @@ func findOutages(rec *record.Record, ops metric.Ops, found func(class string, o 
 		}
 	}
 	availability.Finish(rec.LoadEnd())
+}
+
+// lastToolExit returns the last exit of the load tool in a period, or nil. brownout pauses before it restarts the tool.
+func lastToolExit(rec *record.Record, period run.Span) *record.ToolExit {
+	for _, exit := range slices.Backward(rec.Testbed.ToolExits) {
+		if period.Contains(exit.At) {
+			return &exit
+		}
+	}
+	return nil
+}
+
+// untriedRecoveryTime implements [metric.Source.UntriedRecoveryTime].
+func untriedRecoveryTime(rec *record.Record, f metric.Fault) int64 {
+	recovery := run.Span{Start: f.End, End: f.End + f.Recovery}
+	untried := rec.Index().Summaries().TypicalLength()
+
+	if exit := lastToolExit(rec, run.Span{Start: f.Start, End: recovery.End}); exit != nil {
+		isAfterRestart := func(o *history.Op) bool { return o.Call > exit.At }
+		if first := rec.FindOp(run.Span{Start: exit.At, End: rec.LoadEnd()}, isAfterRestart); first != nil {
+			untried += recovery.Overlap(run.Span{Start: exit.At, End: first.Call})
+		}
+	}
+	return min(untried, f.Recovery)
 }
 
 // AddDowntime sets the downtime of each period that caused an outage. spans holds each period's repetitions, by its id.

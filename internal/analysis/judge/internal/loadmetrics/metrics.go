@@ -34,6 +34,7 @@ func NewSource(rec *record.Record) metric.Source {
 		Tool:            rec.Testbed.Tool,
 		ChangedTimeouts: run.ChangedTimeouts(rec.Manifest.Target.Stores),
 	}
+	source.UntriedRecoveryTime = func(f metric.Fault) int64 { return untriedRecoveryTime(rec, f) }
 	if hasOutages(rec) {
 		source.Outages = func(ops metric.Ops, found func(string, opstats.Outage)) { findOutages(rec, ops, found) }
 	}
