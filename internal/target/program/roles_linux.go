@@ -193,7 +193,7 @@ func describeStatus(st cluster.Status) string {
 }
 
 // leaderPollInterval returns the pause after a run of the leader probe's command. The pause is short only while there
-// is no leader, or a fault selects one.
+// is no leader, or a fault or a client looks for one.
 func (t *Target) leaderPollInterval(ctx context.Context, n *cluster.Node, s probeResult) time.Duration {
 	if cluster.WantsFreshRoles(ctx) {
 		return waitingPace.pauseAfter(s.duration)
@@ -218,8 +218,13 @@ func (t *Target) leaderPollInterval(ctx context.Context, n *cluster.Node, s prob
 // roles themselves.
 func (t *Target) HasRoles() bool { return t.hasRoles.Load() && t.Slots() == nil }
 
-// LeaderOf returns the node that n names as the leader, or "" if n names none.
+// LeaderOf returns the node that n names as the leader, or "" if n names none. A client waits for this answer, so an old
+// one would lengthen its outage.
 func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) {
+	if t.spec.Leader.Interval == 0 {
+		ctx = cluster.WithFreshRoles(ctx)
+	}
+
 	st, err := t.roleStatus(ctx, n)
 	if st.Role == cluster.RoleLeader {
 		return n.Name(), err
