@@ -22,6 +22,8 @@ const (
 	maxCloseMessageSize = 8
 	// deadConnTimeout is how long a connection that is closed or was never established stays tracked.
 	deadConnTimeout = 3 * time.Minute
+	// sentinelPort is that of Redis Sentinel. It only names the primary, so its replies do not show that the store serves.
+	sentinelPort = 26379
 )
 
 // A linkTracker infers requests from the alternating directions of TCP traffic, without knowing the protocol. A request
@@ -81,7 +83,7 @@ func (l *linkTracker) addSegment(s segment, out bool) {
 	}
 	c := l.conns[key]
 	switch node, known := l.nodes[key[1].Addr()]; {
-	case out && s.flags&(syn|ack) == syn && known:
+	case out && s.flags&(syn|ack) == syn && known && key[1].Port() != sentinelPort:
 		if c != nil && c.initialSeq == s.seq {
 			return // This is a retransmitted SYN.
 		}

@@ -21,7 +21,12 @@ var (
 // call done outcome error", with times in ms. The script separates segments by semicolons. Each segment is "ms
 // direction flags offset acked payload", where the direction > means from the client, and offsets count from the first
 // byte of data.
-func replaySegments(t *testing.T, script string) (got []string) {
+func replaySegments(t *testing.T, script string) []string {
+	t.Helper()
+	return replaySegmentsTo(t, nodeAddr, script)
+}
+
+func replaySegmentsTo(t *testing.T, nodeAddr netip.AddrPort, script string) (got []string) {
 	t.Helper()
 	l := newLinkTracker(map[netip.Addr]string{nodeAddr.Addr(): "n1"}, time.Second, func(r request) {
 		got = append(got, strings.TrimSpace(fmt.Sprintln(
@@ -99,6 +104,15 @@ func TestRequestsAndLatenciesAreInferredFromTCPSegments(t *testing.T) {
 	} {
 		if d := cmp.Diff(tt.want, replaySegments(t, tt.script)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.name, d)
+		}
+	}
+}
+
+func TestQuestionToASentinelIsNoRequest(t *testing.T) {
+	const script = "0 > S -1 0; 0 < SA -1 0; 10 > A 0 0 *3; 12 < A 0 2 *2"
+	for port, want := range map[uint16]int{6379: 1, 26379: 0} {
+		if got := replaySegmentsTo(t, netip.AddrPortFrom(nodeAddr.Addr(), port), script); len(got) != want {
+			t.Errorf("port %d: requests %q, want %d", port, got, want)
 		}
 	}
 }
