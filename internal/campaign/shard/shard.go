@@ -46,9 +46,17 @@ var schedulerEnvVars = []struct {
 	// Slurm job arrays
 	{index: "SLURM_ARRAY_TASK_ID", count: "SLURM_ARRAY_TASK_COUNT", firstVar: "SLURM_ARRAY_TASK_MIN"},
 	// GitLab parallel jobs
-	{index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1},
+	{index: gitLabIndex, count: "CI_NODE_TOTAL", first: 1},
 	// Any other scheduler can set brownout's own variables.
 	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},
+}
+
+const gitLabIndex = "CI_NODE_INDEX"
+
+// isGitLabMatrixJob reports whether the job has a name such as "test: [etcd, slow]". GitLab numbers the jobs of a matrix
+// as it does shards, but each has its own work.
+func isGitLabMatrixJob(env func(string) string) bool {
+	return strings.HasSuffix(env("CI_JOB_NAME"), "]")
 }
 
 // FromFlagOrEnv returns the shard that text, such as "2/4", names. If text is empty, it reads the shard from the job
@@ -61,7 +69,7 @@ func FromFlagOrEnv(text string, env func(string) string) (Shard, error) {
 	for _, e := range schedulerEnvVars {
 		i := env(e.index)
 		of := env(e.count)
-		if i == "" {
+		if i == "" || (e.index == gitLabIndex && isGitLabMatrixJob(env)) {
 			continue
 		}
 		if of == "" {

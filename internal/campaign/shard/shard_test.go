@@ -23,6 +23,8 @@ func TestShardIsParsedFromFlagOrSchedulerEnvironment(t *testing.T) {
 		{"", map[string]string{"JOB_COMPLETION_INDEX": "0"}, Shard{}, "BROWNOUT_SHARDS is not set"},
 		{"", map[string]string{"SLURM_ARRAY_TASK_ID": "13", "SLURM_ARRAY_TASK_COUNT": "4", "SLURM_ARRAY_TASK_MIN": "10"}, Shard{4, 4}, ""},
 		{"", map[string]string{"CI_NODE_INDEX": "2", "CI_NODE_TOTAL": "2"}, Shard{2, 2}, ""},
+		{"", map[string]string{"CI_NODE_INDEX": "2", "CI_NODE_TOTAL": "2", "CI_JOB_NAME": "test 2/2"}, Shard{2, 2}, ""},
+		{"", map[string]string{"CI_NODE_INDEX": "2", "CI_NODE_TOTAL": "2", "CI_JOB_NAME": "test: [a]"}, Shard{}, ""},
 		{"", map[string]string{"BROWNOUT_SHARD_INDEX": "2", "BROWNOUT_SHARDS": "3"}, Shard{3, 3}, ""},
 	} {
 		got, err := FromFlagOrEnv(tt.flag, func(name string) string { return tt.env[name] })
