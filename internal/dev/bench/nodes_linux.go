@@ -16,13 +16,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	clusternet "brownout/cluster/network"
 	"brownout/internal/sys/netns"
 )
 
 // A network is one switch with a network namespace for each node, and one for the clients. The compared systems share
 // the node namespaces, and use different ports.
 type network struct {
-	sw     *network.Switch
+	sw     *clusternet.Switch
 	nodes  []*os.File
 	addrs  []netip.Addr
 	client *os.File
@@ -37,7 +38,7 @@ func newNetwork(ctx context.Context, nodes int) (n *network, err error) {
 			err = errors.Join(err, n.close())
 		}
 	}()
-	if n.sw, err = network.NewSwitch(ctx, network.SwitchConfig{}); err != nil {
+	if n.sw, err = clusternet.NewSwitch(ctx, clusternet.SwitchConfig{}); err != nil {
 		return n, err
 	}
 	for i := range nodes + 1 {
@@ -51,7 +52,7 @@ func newNetwork(ctx context.Context, nodes int) (n *network, err error) {
 			name = "clients"
 		} else {
 			n.nodes = append(n.nodes, ns)
-			n.addrs = append(n.addrs, network.IP4(i))
+			n.addrs = append(n.addrs, clusternet.IP4(i))
 		}
 		if _, err := n.sw.Plug(ctx, i, name, ns); err != nil {
 			return n, err
