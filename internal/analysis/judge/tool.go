@@ -174,7 +174,8 @@ func (j *judgement) findToolDowntime(p record.Expectation, v run.Verdict) findin
 // findOpaqueReplies returns a finding if a limit was met that unseen errors among the replies could have broken.
 func (j *judgement) findOpaqueReplies(p record.Expectation, v run.Verdict) findings.Finding {
 	t := j.res.Load.Tool
-	isBlind := t != nil && t.Source == run.FromLink && t.OpaqueReplies
+	// A tool's summaries have its errors, but its downtime still comes from the link.
+	isBlind := t != nil && t.OpaqueReplies && (t.Source == run.FromLink || p.Metric.Name == metric.Downtime)
 	countsSuccesses := slices.Contains([]string{metric.Throughput, metric.Downtime, metric.TimeToRecover}, p.Metric.Name)
 	needsOutcomes := countsErrors(p) || countsSuccesses
 	if !isBlind || p.Err != nil || v != run.Pass || !needsOutcomes || !isHarderIfSlow(p.Expression) {
@@ -183,7 +184,7 @@ func (j *judgement) findOpaqueReplies(p record.Expectation, v run.Verdict) findi
 	return findings.Finding{
 		Reason: run.LoadUnmeasured,
 		Why: "the replies to the load tool are encrypted or of an unknown protocol, so brownout cannot see their " +
-			"errors; set workload.output",
+			"errors; let the tool print its requests (workload.output)",
 	}
 }
 

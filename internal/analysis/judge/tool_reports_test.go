@@ -220,6 +220,8 @@ func TestLimitThatErrorsCouldBreakCannotPassOnRepliesThatBrownoutCannotRead(t *t
 	}{
 		{"errors in recovery = 0", run.Pass, opaque, run.LoadUnmeasured},
 		{"errors in recovery = 0", run.Fail, opaque, ""},
+		{"errors in recovery = 0", run.Pass, run.Tool{Source: run.FromIntervals, OpaqueReplies: true}, ""},
+		{"downtime < 1s", run.Pass, run.Tool{Source: run.FromIntervals, OpaqueReplies: true}, run.LoadUnmeasured},
 		{"errors in recovery > 0", run.Pass, opaque, ""},
 		{"throughput in recovery > 10/s", run.Pass, opaque, run.LoadUnmeasured},
 		{"throughput in recovery < 10/s", run.Pass, opaque, ""},
