@@ -5,10 +5,13 @@
 package inputs
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 )
 
 // Hashes holds a hash of each input, by name. The names are the same on every host.
@@ -33,10 +36,12 @@ func (h Hashes) ChangedIn(now Hashes) (names []string) {
 	return names
 }
 
-// A Set is the inputs of a campaign's plans. It is not safe for concurrent use.
+// A Set is the inputs of a campaign's plans.
 type Set struct {
 	files  []file
 	loaded Hashes
+
+	mu     sync.Mutex // guards hasher
 	hasher hasher
 }
 
@@ -48,6 +53,9 @@ func Of(plans ...*plan.Plan) (*Set, error) {
 
 // Hashes returns the current hashes of all inputs.
 func (s *Set) Hashes() Hashes {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
 	hashes := maps.Clone(s.loaded)
 	for _, f := range s.files {
 		hashes[f.name] += s.hasher.hashPath(f.path) // Files in different directories can share a name.
@@ -55,16 +63,22 @@ func (s *Set) Hashes() Hashes {
 	return hashes
 }
 
-// ReadOnlyHashes leaves out the files that a command may write. It serves a campaign that never calls [Set.Recheck].
+// ReadOnlyHashes leaves out the files that a command may write. It serves a campaign whose runs overlap, since
+// [Set.CheckUnchanged] does not modify such hashes.
 func (s *Set) ReadOnlyHashes() Hashes {
 	hashes := s.Hashes()
 	maps.DeleteFunc(hashes, func(name, _ string) bool { return s.isWritable(name) })
 	return hashes
 }
 
-// Recheck returns the inputs that have changed since a run began with the given hashes. A file that the run may have
-// written is no input, and Recheck marks it in hashes instead.
-func (s *Set) Recheck(hashes Hashes) (changed []string) {
+// CheckUnchanged returns a [*ChangedError] if inputs have changed since the command began with the given hashes. A file
+// that a run may have written is no input, and is marked in hashes instead. A nil Set has no inputs.
+func (s *Set) CheckUnchanged(hashes Hashes, command string) error {
+	if s == nil {
+		return nil
+	}
+
+	var changed []string
 	for _, name := range hashes.ChangedIn(s.Hashes()) {
 		if s.isWritable(name) {
 			hashes[name] = written
@@ -72,7 +86,22 @@ func (s *Set) Recheck(hashes Hashes) (changed []string) {
 			changed = append(changed, name)
 		}
 	}
-	return changed
+
+	if changed == nil {
+		return nil
+	}
+	return &ChangedError{Inputs: changed, Command: command}
+}
+
+// A ChangedError reports that inputs changed while a campaign ran. The run that they may have affected is left out.
+type ChangedError struct {
+	Inputs  []string
+	Command string
+}
+
+func (e *ChangedError) Error() string {
+	return fmt.Sprintf("%s changed during the %s; run the same command to start again",
+		quantity.List(e.Inputs, "and"), e.Command)
 }
 
 func (s *Set) isWritable(name string) bool {

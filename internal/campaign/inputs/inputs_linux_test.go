@@ -95,8 +95,8 @@ func TestFileThatARunWritesIsNoInput(t *testing.T) {
 	stored := set.Hashes()
 
 	appendTo(t, dir, "out.csv", "1")
-	if changed := set.Recheck(stored); changed != nil {
-		t.Errorf("the output of a check stops the campaign: %v", changed)
+	if err := set.CheckUnchanged(stored, "sweep"); err != nil {
+		t.Errorf("the output of a check stops the campaign: %v", err)
 	}
 
 	appendTo(t, dir, "out.csv", "12")
@@ -105,8 +105,9 @@ func TestFileThatARunWritesIsNoInput(t *testing.T) {
 	}
 
 	appendTo(t, dir, "store", "# rebuilt")
-	if changed := set.Recheck(stored); !slices.Equal(changed, []string{"./store"}) {
-		t.Errorf("after a rebuild during a run: %v", changed)
+	err := set.CheckUnchanged(stored, "sweep")
+	if changed, ok := errors.AsType[*ChangedError](err); !ok || !slices.Equal(changed.Inputs, []string{"./store"}) {
+		t.Errorf("after a rebuild during a run: %v", err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/campaign/inputs"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/clock"
 	"brownout/internal/plan"
@@ -69,6 +70,7 @@ type Lab struct {
 	Options
 	Command  string // the search's command, "hunt" or "crashtest", as named in the scenario files that it writes
 	Campaign shard.Identity
+	Inputs   *inputs.Set // the programs and files behind Campaign.Inputs; may be nil
 	Testbed  Testbed
 	Like     Case   // base case from which all runs take their nodes, load, rate and recovery timeout
 	From     string // the scenario's directory, against which its relative paths are resolved
@@ -162,6 +164,9 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	}
 	began := clock.MonotonicNow()
 	res, err := l.Testbed.Run(ctx, r)
+	if changed := l.Inputs.CheckUnchanged(l.Campaign.Inputs, l.Command); changed != nil {
+		return RunResult{}, changed
+	}
 	if err != nil || res.Verdict == "" {
 		return RunResult{Outcome: Outcome{Why: res.Why}}, err
 	}

@@ -242,24 +242,10 @@ func (s *Store) Run(ctx context.Context, planner Planner, runner Runner, version
 
 // recheckInputs returns an error if an input changed during the latest run.
 func (s *Store) recheckInputs() error {
-	if s.Inputs == nil {
-		return nil
-	}
-	if changed := s.Inputs.Recheck(s.State.Inputs); changed != nil {
-		return &ChangedError{Inputs: changed, Command: s.format.Command}
+	if err := s.Inputs.CheckUnchanged(s.State.Inputs, s.format.Command); err != nil || s.Inputs == nil {
+		return err
 	}
 	return writeJSON(filepath.Join(s.Dir, s.format.StateFile), s.State)
-}
-
-// A ChangedError reports that inputs changed while a campaign ran. The run that they may have affected is left out.
-type ChangedError struct {
-	Inputs  []string
-	Command string
-}
-
-func (e *ChangedError) Error() string {
-	return fmt.Sprintf("%s changed during the %s; run the same command to start again",
-		quantity.List(e.Inputs, "and"), e.Command)
 }
 
 // hostID returns an identifier of this host that all containers on it share. It changes at each boot. Without a boot

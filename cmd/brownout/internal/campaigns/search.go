@@ -175,6 +175,7 @@ func newFaultSearch(
 	if err != nil {
 		return nil, &console.UsageError{Err: scenarios.Locate(err, p, source)}
 	}
+	s.Inputs = used
 	s.Campaign.Inputs = used.ReadOnlyHashes()
 	s.hostSupports, err = execute.NewFaultSupportCheck(ctx)
 	return s, err

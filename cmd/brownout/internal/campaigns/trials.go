@@ -91,7 +91,7 @@ func saveUnfinished(o *console.Output, cause error, saved []sweep.Trial, dir str
 	if err := write(); err != nil {
 		warn(o, "write the unfinished page: "+err.Error())
 	}
-	if _, isOutdated := errors.AsType[*sweep.ChangedError](cause); len(saved) > 0 && !isOutdated {
+	if _, isOutdated := errors.AsType[*inputs.ChangedError](cause); len(saved) > 0 && !isOutdated {
 		fmt.Fprintf(o.WrappedErrOut(), "%s saved in %s; run the same command to resume\n",
 			quantity.Plural(len(saved), "trial"), dir)
 	}
