@@ -2,9 +2,11 @@
 // can be injected into single nodes and links. [Up] starts a cluster from a [Config], and [Cluster.Down] removes it.
 // Both need root.
 //
-// Each [Node] has its own network, PID, mount, UTS and IPC namespaces, cgroup and disk. A private [network.Switch] connects the
-// nodes to each other and to the clients. Nodes come in groups ([Group]), and a group's [Target] supplies the program
-// that its nodes run. The package provides the mechanisms that faults use, such as [Node.Kill], [Node.SetDisk] and
+// Each [Node] has its own network, PID, mount, UTS and IPC namespaces, cgroup and disk. A private [network.Switch]
+// connects the nodes to each other and to the clients. Nodes come in groups ([Group]), and a group's [Target] supplies
+// the program that its nodes run.
+//
+// The package provides the mechanisms that faults use, such as [Node.Kill], [Node.SetDisk] and
 // [network.Switch.Impair]. The caller decides which fault to inject and when.
 //
 // This package is the supervisor, the process that called [Up]. It creates a node's namespaces in sandbox_linux.go, by

@@ -65,8 +65,8 @@ func Open(path string, h stagefile.Header) (*Recorder, error) {
 	r := &Recorder{
 		baseTime: time.Now(), path: path, maxFileBytes: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}),
 		watcherDone: make(chan struct{}),
-		quota:       requestsPerFlush, slowQuota: requestsPerFlush, slowThreshold: math.MaxInt64, buf: make([]stagefile.Record, 0,
-			1024),
+		quota:       requestsPerFlush, slowQuota: requestsPerFlush, slowThreshold: math.MaxInt64,
+		buf: make([]stagefile.Record, 0, 1024),
 	}
 	offset, err := timeNamespaceOffset()
 	if err != nil {
@@ -247,7 +247,8 @@ func (r *Recorder) flush(lost uint64) bool {
 	}
 	if r.err = r.write(r.unwritten); r.err != nil {
 		if r.unwrittenRecords > maxBufferedRecords {
-			r.unwritten = (&stagefile.Record{Kind: stagefile.Lost, Peer: stagefile.NoPeer, A: r.unwrittenOrLost}).Append(r.unwritten[:0])
+			loss := stagefile.Record{Kind: stagefile.Lost, Peer: stagefile.NoPeer, A: r.unwrittenOrLost}
+			r.unwritten = loss.Append(r.unwritten[:0])
 			r.unwrittenRecords = 0
 		}
 		return true

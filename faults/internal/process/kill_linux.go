@@ -111,7 +111,8 @@ func (b *Bench) newKillInjection(
 	go func() {
 		defer close(k.timerDone)
 		// If the start or the wait fails here, Heal repeats it and reports the error.
-		up := restartDelay > 0 && clock.Sleep(ctx, time.Until(killedAt.Add(restartDelay))) && keepDown.Heal(context.WithoutCancel(ctx)) == nil
+		isDue := restartDelay > 0 && clock.Sleep(ctx, time.Until(killedAt.Add(restartDelay)))
+		up := isDue && keepDown.Heal(context.WithoutCancel(ctx)) == nil
 		close(k.nodesStarted)
 		if up && k.waitUntilReady(ctx) == nil {
 			k.readyAt = time.Now()

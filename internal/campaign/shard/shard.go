@@ -53,8 +53,8 @@ var schedulerEnvVars = []struct {
 
 const gitLabIndex = "CI_NODE_INDEX"
 
-// isGitLabMatrixJob reports whether the job has a name such as "test: [etcd, slow]". GitLab numbers the jobs of a matrix
-// as it does shards, but each has its own work.
+// isGitLabMatrixJob reports whether the job has a name such as "test: [etcd, slow]". GitLab numbers the jobs of a
+// matrix as it does shards, but each has its own work.
 func isGitLabMatrixJob(env func(string) string) bool {
 	return strings.HasSuffix(env("CI_JOB_NAME"), "]")
 }

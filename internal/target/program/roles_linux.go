@@ -218,8 +218,8 @@ func (t *Target) leaderPollInterval(ctx context.Context, n *cluster.Node, s prob
 // roles themselves.
 func (t *Target) HasRoles() bool { return t.hasRoles.Load() && t.Slots() == nil }
 
-// LeaderOf returns the node that n names as the leader, or "" if n names none. A client waits for this answer, so an old
-// one would lengthen its outage.
+// LeaderOf returns the node that n names as the leader, or "" if n names none. A client waits for this answer, so an
+// old one would lengthen its outage.
 func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) {
 	if t.spec.Leader.Interval == 0 {
 		ctx = cluster.WithFreshRoles(ctx)
