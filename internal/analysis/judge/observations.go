@@ -147,7 +147,8 @@ func (j *judgement) observeOtherStaleReads() observation {
 	}
 
 	isOfReplica := func(read history.Op) bool { return read.IsReplicaRead() || read.IsOldLeaderRead() }
-	return observeReads(slices.DeleteFunc(slices.Clone(j.setAside.wrong), isOfReplica), "beside the load was stale")
+	stale := slices.DeleteFunc(slices.Clone(j.setAside.wrong), isOfReplica)
+	return observeReads(stale, "beside the load returned an old value")
 }
 
 func (j *judgement) observeMissingCanaries() observation {
