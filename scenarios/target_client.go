@@ -261,8 +261,34 @@ func (t *Target) isDeclaredLinearizable() bool {
 	return slices.ContainsFunc(t.replicaPrograms(), program.IsLinearizable)
 }
 
-// withClientAPIDefaults spreads the clients of a key-value API over all nodes if the target has no leader.
+// describedMix returns a mix with each operation that the scenario describes, so that none goes untested. It returns
+// nil if that is only get and put.
+func describedMix(api *plan.ClientAPI) []plan.Share {
+	const readPercent, otherPercent = 50, 10
+
+	var others []plan.Share
+	for _, op := range []string{"cas", "delete"} {
+		if api != nil && api.HTTP != nil && api.Supports(op) {
+			others = append(others, plan.Share{Kind: op, P: otherPercent / 100.0})
+		}
+	}
+	if others == nil {
+		return nil
+	}
+
+	putPercent := 100 - readPercent - otherPercent*len(others)
+	mix := []plan.Share{{Kind: "get", P: readPercent / 100.0}, {Kind: "put", P: float64(putPercent) / 100}}
+	return append(mix, others...)
+}
+
+// withClientAPIDefaults spreads the clients of a key-value API over all nodes if the target has no leader. It also
+// gives a load without a mix the operations that the API describes.
 func (s Scenario) withClientAPIDefaults() Scenario {
+	w := &s.Workload
+	if len(w.Mix) == 0 && w.Source().Keyed && cmp.Or(w.Kind, catalog.Default) == catalog.Default {
+		w.Mix = describedMix(s.Target.clientAPI())
+	}
+
 	hasLeader := slices.ContainsFunc(s.Target.replicaPrograms(), func(p *plan.Program) bool {
 		return p.Leader.Asked() || p.FindsLeaderByWrites()
 	})

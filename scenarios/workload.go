@@ -152,7 +152,8 @@ func workloadFields(w *Workload) []workloadField {
 			"`3x` gives values that shrink to about a third. The default, 1x, gives random characters", "3x",
 			spec.RatioPattern, &w.Compression, parseCompression)},
 		{"mix", ownClients, w.Mix, operationMixSpec("the percentage of each kind of operation, as in `{get: 90%, "+
-			"put: 10%}`. The percentages must add up to 100%. The `kv` workload defaults to half get and half put",
+			"put: 10%}`. The percentages must add up to 100%. The `kv` workload defaults to half get and half put. "+
+			"If `client.http` describes `cas` or `delete`, each of them takes 10% from put",
 			&w.Mix, w)},
 		{"load", ownClients, w.Load, offeredLoadSpec(&w.Load)},
 		{"endpoints", ownClients, w.Endpoints, spec.WithLowerCasing(spec.Text(
