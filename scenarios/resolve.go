@@ -55,6 +55,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	if errs != nil {
 		return nil, errs
 	}
+	full = full.withSurvivableCrashes()
 	p := &plan.Plan{
 		Schema: plan.Schema, Scenario: full.Name, File: full.File, SHA256: full.Hash,
 		Seed: seed, Version: version, Description: strings.TrimSpace(full.Description), Tags: full.Tags,
@@ -92,6 +93,9 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	full.resolveSteering(p)
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})
+	}
+	if p.WithinGuarantees = full.isWithinGuarantees(); p.WithinGuarantees {
+		dropPermittedExpectations(p)
 	}
 	if err := workload.ValidateLoad(p.Load); err != nil {
 		return nil, Errors{{File: s.File, Path: "workload", Msg: err.Error()}}

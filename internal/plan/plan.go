@@ -55,6 +55,9 @@ type Plan struct {
 	// ToleratesFollowerLoss makes only that second claim.
 	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
 
+	// WithinGuarantees is set if an anomaly that the store's guarantees permit is shown, but is no violation.
+	WithinGuarantees bool `json:"within_guarantees,omitempty"`
+
 	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
 	RecordCalls bool `json:"record_calls,omitempty"`
 

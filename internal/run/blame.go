@@ -1,5 +1,10 @@
 package run
 
+import (
+	"slices"
+	"strings"
+)
+
 // NotChecked is the verdict of a check that had no data to examine. It never counts as a pass. It can be the verdict of
 // [Consistency], [Durability], [Replicas], [Progress] or [Load], or the [Answer] of a diagnosis.
 const NotChecked = "not_checked"
@@ -57,6 +62,12 @@ type Claim struct {
 
 // AnyExit in [Claim.Except] stands for any exit of a node's process.
 const AnyExit = "exit"
+
+// Excepts reports whether the guarantee excludes a kind of fault (disk.delay) or its family (disk).
+func (c Claim) Excepts(kind string) bool {
+	family, _, _ := strings.Cut(kind, ".")
+	return slices.Contains(c.Except, kind) || slices.Contains(c.Except, family)
+}
 
 // Promised states whether a store's documentation guarantees a property: yes, no or undeclared.
 type Promised string

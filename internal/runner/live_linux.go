@@ -15,6 +15,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/session"
 	"brownout/internal/sys/symbols"
+	"brownout/internal/target"
 	"brownout/internal/testbed"
 )
 
@@ -40,9 +41,11 @@ func (a *activeRun) execute(ctx context.Context) error {
 	if err := testbed.CheckSpace(a.Dir, &sized); err != nil {
 		return err
 	}
+	mayPermitViolation := a.Plan.WithinGuarantees && target.PermittedIn(a.Plan) != target.Permitted{}
 	o := session.Options{
 		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: SelfExePath, Argv: os.Args,
-		Pair: a.Pair, Watch: a.StopOnViolation, Event: a.Event, Sample: a.OnSample, Status: a.Status, Heal: a.Heal,
+		Pair: a.Pair, Watch: a.StopOnViolation && !mayPermitViolation,
+		Event: a.Event, Sample: a.OnSample, Status: a.Status, Heal: a.Heal,
 		HoldPhase: a.ExtendPhase, Trials: a.Trials, NoStacks: a.NoStacks, Lean: a.MinimalTelemetry,
 		Statements: a.Statements,
 		Locate:     a.LocateError,

@@ -52,6 +52,8 @@ func (p *parser) parseExpression() (Expression, error) {
 		return p.parseNegation()
 	case first.Text == "limits":
 		return Expression{Kind: LimitsReached}, p.ExpectPhrase(strings.Fields(string(LimitsReached))...)
+	case first.Text == "within":
+		return Expression{Kind: WithinGuarantees}, p.ExpectPhrase(strings.Fields(string(WithinGuarantees))...)
 	case first.Text == "every":
 		return p.parseCallsTimeOut()
 	case first.Text == "recovers" || first.Text == "recovery":

@@ -23,6 +23,8 @@ const (
 	Telemetry    Kind = "telemetry" // a statistic of a telemetry series is compared with a limit
 	Linearizable Kind = "linearizable"
 	Durable      Kind = "no acknowledged write is lost"
+	// WithinGuarantees asserts nothing itself. It lets a run pass with an anomaly that the store's guarantees permit.
+	WithinGuarantees Kind = "within guarantees"
 	// Diagnosis requires the diagnosis to name a given root cause.
 	Diagnosis  Kind = "diagnosis"
 	NamedCheck Kind = "check" // any other check of the workload, or a check command, must pass

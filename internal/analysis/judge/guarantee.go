@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"brownout/checker"
 	"brownout/checker/txn"
@@ -232,7 +231,7 @@ func describeGuaranteeVoidingEvent(rec *record.Record, c run.Claim, at int64) st
 		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
 			return fmt.Sprintf("the exit of %s: %s", e.Node, c.Text)
 		case e.Type != run.FaultFired && e.Type != run.FixApplied && e.Type != run.ActionStarted:
-		case isExcepted(c, e.Kind):
+		case c.Excepts(e.Kind):
 			return name + ": " + c.Text
 		case record.EmptiesDisk(e) && isWipeBeforeLoad(rec, e.T):
 		case record.EffectsOfEvent(e).Any(plan.DamagesData | plan.LosesSyncedData):
@@ -242,12 +241,6 @@ func describeGuaranteeVoidingEvent(rec *record.Record, c run.Claim, at int64) st
 		}
 	}
 	return ""
-}
-
-// isExcepted reports whether a guarantee excludes a kind of fault (disk.delay) or its family (disk).
-func isExcepted(c run.Claim, kind string) bool {
-	family, _, _ := strings.Cut(kind, ".")
-	return slices.Contains(c.Except, kind) || slices.Contains(c.Except, family)
 }
 
 // assessTxnViolation decides whether a violated check of the transaction workload breaks one of the store's

@@ -34,6 +34,7 @@ func (j *judgement) decideVerdict() {
 		j.withholdViolations(displaced.Reason, displaced.Why)
 		j.res.Consistency.MayBeEvicted = true
 	}
+	j.permitViolations()
 	j.doubts = j.collectDoubts()
 	store := j.weighStoreFailures()
 	j.doubts = append(j.doubts, store.doubtConsequences()...)

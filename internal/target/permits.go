@@ -1,0 +1,26 @@
+package target
+
+import (
+	"slices"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// Permitted says which anomalies a store's guarantees permit under the faults of a plan.
+type Permitted struct{ StaleReads, LostWrites bool }
+
+// PermittedIn returns the anomalies that the plan's run may show without breaking a guarantee. A guarantee that nobody
+// has declared permits none.
+func PermittedIn(p *plan.Plan) Permitted {
+	isWaived := func(claim run.Claim) bool {
+		voids := func(f plan.Fault) bool {
+			voidsByExit := slices.Contains(claim.Except, run.AnyExit) && f.Effects().Any(plan.EndsProcess)
+			return voidsByExit || claim.Excepts(f.Kind)
+		}
+		return claim.Promised == run.PromisedNo || slices.ContainsFunc(p.Faults, voids)
+	}
+
+	guarantees := Guarantees(p.Target)
+	return Permitted{StaleReads: isWaived(guarantees.Consistency), LostWrites: isWaived(guarantees.Durability)}
+}
