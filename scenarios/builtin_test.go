@@ -56,10 +56,10 @@ func TestBuiltInScenariosAreValidShortAndDocumented(t *testing.T) {
 		}
 		// This one runs on users' stores, whose speed it does not know.
 		if e.Name == "raft-minute" {
-			maxDuration, requiredExpectations = time.Minute, requiredExpectations[:2]
+			maxDuration, requiredExpectations = 65*time.Second, requiredExpectations[:2]
 		}
 		if e.Name == "raft-slow-elections" {
-			maxDuration, requiredExpectations = 150*time.Second, requiredExpectations[:2]
+			maxDuration, requiredExpectations = 160*time.Second, requiredExpectations[:2]
 		}
 		// A scenario on the progress of a majority is about the time during its partition, and not after it.
 		if slices.ContainsFunc(s.Expect, func(x Expectation) bool { return strings.HasPrefix(x.Text, "majority") }) {

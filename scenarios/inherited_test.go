@@ -3,6 +3,7 @@ package scenarios
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -68,7 +69,8 @@ func TestOnlyAnInheritedLinearizableYieldsToStaleReads(t *testing.T) {
 		{staleReads, minute, "expect=[linearizable, errors < 1%]", 2},
 	} {
 		s := mustLoadText(t, ownStore(fixedLeader+", "+tt.fields, tt.rest), tt.override)
-		if len(s.Expect) != tt.want {
+		isModifier := func(e Expectation) bool { return e.Text == "within guarantees" }
+		if len(slices.DeleteFunc(s.Expect, isModifier)) != tt.want {
 			t.Errorf("%+v: got %v", tt, s.Expect)
 		}
 	}

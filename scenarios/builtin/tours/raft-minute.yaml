@@ -14,27 +14,30 @@ timeline:
   needs_failover: true
   load:
     # Under a light load, a node that returns is repaired from the log, and not by a snapshot.
-    - {at: 24s, for: 9s, rate: 0.3x}
-    - {at: 41s, for: 9s, rate: 0.3x}
+    - {at: 28s, for: 9s, rate: 0.3x}
+    - {at: 45s, for: 9s, rate: 0.3x}
   faults:
     # A follower falls so far behind that it needs a snapshot, and later leads. The others must serve without it.
-    - {at: 0s, for: 7s, net.partition: {isolate: one follower, plane: peer}}
-    - {at: 7s, for: 4s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 4s, for: 7s, net.partition: {isolate: one follower, plane: peer}}
     - {at: 11s, for: 4s, net.partition: {isolate: leader, plane: peer}}
-    - {at: 15s, process.pause: {on: leader, length: 4s}}
+    - {at: 15s, for: 4s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 19s, process.pause: {on: leader, length: 4s}}
 
     # On slow links, a leader fails with writes that are stored, but not yet committed.
-    - {at: 19s, for: 18s, net.delay: {from: all, add: 40ms}}
-    - {at: 20s, for: 500ms, net.partition: {isolate: one follower, plane: peer}}
-    - {at: 20.5s, for: 4s, net.partition: {to: leader, one_way: true}}
-    - {at: 24.5s, for: 4s, net.partition: {isolate: leader, plane: peer}}
-    - {at: 28.5s, process.pause: {on: leader, length: 4s}}
-    - {at: 32.5s, process.kill: {on: leader, restart: 4s}}
+    - {at: 23s, for: 18s, net.delay: {from: all, add: 40ms}}
+    - {at: 24s, for: 500ms, net.partition: {isolate: one follower, plane: peer}}
+    - {at: 24.5s, for: 4s, net.partition: {to: leader, one_way: true}}
+    - {at: 28.5s, for: 4s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 32.5s, process.pause: {on: leader, length: 4s}}
+    - {at: 36.5s, process.kill: {on: leader, restart: 4s}}
 
     # All nodes lose power twice, since a wrong recovery may show only in the next one.
-    - {at: 38s, power.loss: {on: all, restart: 300ms}}
-    - {at: 42s, for: 4s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 42s, power.loss: {on: all, restart: 300ms}}
     - {at: 46s, for: 4s, net.partition: {isolate: leader, plane: peer}}
-    - {at: 52s, power.loss: {on: all, restart: 300ms}}
+    - {at: 50s, for: 4s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 56s, power.loss: {on: all, restart: 300ms}}
+
+    # The run begins with a power loss, while the files of the nodes' first start may still be unsynced.
+    - {at: 0s, power.loss: {on: all, restart: 300ms}}
   recovery: 6s
-expect: [linearizable, no acknowledged write is lost]
+expect: [linearizable, no acknowledged write is lost, within guarantees]

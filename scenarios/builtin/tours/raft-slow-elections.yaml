@@ -9,24 +9,27 @@ timeline:
   baseline: 1s
   needs_failover: true
   load:
-    - {at: 60s, for: 23s, rate: 0.3x}
-    - {at: 103s, for: 23s, rate: 0.3x}
+    - {at: 70s, for: 23s, rate: 0.3x}
+    - {at: 113s, for: 23s, rate: 0.3x}
   faults:
-    - {at: 0s, for: 17s, net.partition: {isolate: one follower, plane: peer}}
-    - {at: 17s, for: 10s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 10s, for: 17s, net.partition: {isolate: one follower, plane: peer}}
     - {at: 27s, for: 10s, net.partition: {isolate: leader, plane: peer}}
-    - {at: 37s, process.pause: {on: leader, length: 10s}}
+    - {at: 37s, for: 10s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 47s, process.pause: {on: leader, length: 10s}}
 
-    - {at: 48s, for: 45s, net.delay: {from: all, add: 40ms}}
-    - {at: 51s, for: 500ms, net.partition: {isolate: one follower, plane: peer}}
-    - {at: 51.5s, for: 10s, net.partition: {to: leader, one_way: true}}
-    - {at: 61.5s, for: 10s, net.partition: {isolate: leader, plane: peer}}
-    - {at: 71.5s, process.pause: {on: leader, length: 10s}}
-    - {at: 81.5s, process.kill: {on: leader, restart: 10s}}
+    - {at: 58s, for: 45s, net.delay: {from: all, add: 40ms}}
+    - {at: 61s, for: 500ms, net.partition: {isolate: one follower, plane: peer}}
+    - {at: 61.5s, for: 10s, net.partition: {to: leader, one_way: true}}
+    - {at: 71.5s, for: 10s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 81.5s, process.pause: {on: leader, length: 10s}}
+    - {at: 91.5s, process.kill: {on: leader, restart: 10s}}
 
-    - {at: 95s, power.loss: {on: all, restart: 300ms}}
-    - {at: 105s, for: 10s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 105s, power.loss: {on: all, restart: 300ms}}
     - {at: 115s, for: 10s, net.partition: {isolate: leader, plane: peer}}
-    - {at: 130s, power.loss: {on: all, restart: 300ms}}
+    - {at: 125s, for: 10s, net.partition: {isolate: leader, plane: peer}}
+    - {at: 140s, power.loss: {on: all, restart: 300ms}}
+
+    # The run begins with a power loss, while the files of the nodes' first start may still be unsynced.
+    - {at: 0s, power.loss: {on: all, restart: 300ms}}
   recovery: 15s
-expect: [linearizable, no acknowledged write is lost]
+expect: [linearizable, no acknowledged write is lost, within guarantees]
