@@ -72,7 +72,8 @@ func TestSearchEndsWithinItsOvertime(t *testing.T) {
 			if r.Verdict() != tt.want || !strings.Contains(screen, tt.wantText) {
 				t.Errorf("%s: want %s and %q: %s", tt.name, tt.want, tt.wantText, screen)
 			}
-			if took := time.Since(began); r.StopReason == "" && took > h.TimeLimit+h.Overtime() {
+			hasFixedDeadline := r.StopReason == "" && !tt.collect
+			if took := time.Since(began); hasFixedDeadline && took > h.TimeLimit+h.Overtime() {
 				t.Errorf("%s: took %v: %s", tt.name, took, h.DescribeLimits())
 			}
 			for _, f := range r.Violations {

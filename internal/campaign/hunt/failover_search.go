@@ -149,7 +149,7 @@ func (f *failoverSearch) session(number int, outageLength time.Duration) Session
 	if f.isInDoubt() {
 		count = 1
 	}
-	plans := f.planner.draw(number, count, outageLength)
+	plans := steerPlans(&f.Report.Findings, number, f.planner.draw(number, count, outageLength))
 
 	like := f.baseCase(number, outageLength)
 	if hasLightLoad := number%3 == 1; hasLightLoad {

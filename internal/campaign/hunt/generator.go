@@ -189,6 +189,20 @@ func (d *Generator) Draw(run, plans int, coverage Coverage, unreachableStates ..
 	return out
 }
 
+// runsPerEarlyPowerLoss is how often a run begins with a power loss. The others keep their first leader for a plan.
+const runsPerEarlyPowerLoss = 4
+
+// withEarlyPowerLoss puts a power loss on all nodes before the plans, if the hunt may inject one. The files of the
+// nodes' first start may then still be unsynced.
+func (d *Generator) withEarlyPowerLoss(plans []Plan) []Plan {
+	if !slices.ContainsFunc(d.templates, func(w faultTemplate) bool { return w.kind == "power.loss" }) {
+		return plans
+	}
+
+	f := search.Fault{For: minFaultLength, Kind: "power.loss", Params: "on: all, restart: " + search.LengthPlaceholder}
+	return slices.Insert(plans, 0, Plan{Cell: allNodesPowerLossCell, Faults: []search.Fault{f}})
+}
+
 // cellWeight returns the relative probability of choosing a coverage cell that already has the given number of plans.
 func cellWeight(numPlans int) float64 { return 1 / float64((1+numPlans)*(1+numPlans)*(1+numPlans)) }
 

@@ -74,6 +74,10 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 
 	like, unreachableStates := h.caseOfRun(number)
 	plans := h.Generator.Draw(number, plansPerRun, coverage, unreachableStates...)
+	if number%runsPerEarlyPowerLoss == 0 {
+		plans = h.Generator.withEarlyPowerLoss(plans)
+	}
+	plans = steerPlans(&h.Report.Findings, number, plans)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
@@ -93,8 +97,9 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []string) {
 	like = h.Like
 	like.Settings, unreachableStates = SettingsForRun(h.VariedTargetKind, number)
-	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
-		like.Workload = h.Workloads[turn-1]
+	workloads := steerWorkloads(&h.Report.Findings, number, h.Workloads)
+	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(workloads)+1); turn > 0 {
+		like.Workload = workloads[turn-1]
 	}
 	return like, unreachableStates
 }

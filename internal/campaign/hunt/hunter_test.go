@@ -182,7 +182,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				failed := run.Result{Verdict: run.Fail, Reason: run.NotRecovered}
 				return failed, []run.Event{exitEvent(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
 			},
-			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "stuck-5.yaml",
+			run.Fail, 7, "hunt.json run-1 run-2 run-3 run-4", "runs failed in this way",
 		},
 		{
 			"only inconclusive search runs",
@@ -329,8 +329,12 @@ func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		}), t.TempDir())
 		h.TimeLimit, h.ShrinkTimeout = time.Hour, 0
-		if r, err := h.Run(t.Context()); err != nil || len(r.Violations) != 1 || len(r.Unconfirmed) != search.MaxDismissals+1 {
-			t.Errorf("%v: %d found, %d unconfirmed", err, len(r.Violations), len(r.Unconfirmed))
+		r, err := h.Run(t.Context())
+		if err != nil || len(r.Violations) != 1 || len(r.Unconfirmed) != 1 {
+			t.Fatalf("%v: %d found, %d unconfirmed", err, len(r.Violations), len(r.Unconfirmed))
+		}
+		if repeats := r.Unconfirmed[0].Cause.Repeats; len(repeats) != search.MaxDismissals {
+			t.Errorf("the unconfirmed failure has the repeats %v", repeats)
 		}
 	})
 }

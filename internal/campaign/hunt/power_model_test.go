@@ -41,6 +41,7 @@ func TestFailureUnderStrictPowerLossModelIsRetriedUnderTheDefaultModel(t *testin
 						Log: func(time.Duration, string) {},
 					}}
 					h.Generator.NoStrictNames = tt.noStrict
+					h.CountsStrictNames = !tt.noStrict
 					r, err := h.Run(t.Context())
 					text := screenOf(t, r)
 					needs := ""

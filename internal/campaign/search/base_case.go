@@ -6,6 +6,8 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/target"
 )
 
 // NewBaseCase returns the base case of a search: the settings that all its runs take from the scenario's plan. recovery
@@ -23,11 +25,11 @@ func NewBaseCase(p *plan.Plan, recovery time.Duration) Case {
 	for _, level := range expect.IsolationLevels(p) {
 		c.Expect = append(c.Expect, string(level))
 	}
-	switch program := p.Target.Program; {
+	switch {
 	case p.Load.HTTP.ReadsBack():
 		c.Expect = []string{Durable}
 	case !c.Load.Keyed || p.Load.Kind != "":
-	case program != nil && program.Guarantees["consistency"] == "stale_reads":
+	case target.Guarantees(p.Target).Consistency.Promised == run.PromisedNo:
 		c.Expect = []string{Durable}
 	default:
 		c.Expect = []string{Linearizable, Durable}

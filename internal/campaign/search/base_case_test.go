@@ -30,11 +30,13 @@ func TestSearchKeepsTheScenariosExpectedIsolationLevel(t *testing.T) {
 
 func TestScenarioOverridesOmitSettingsThatDoNotApplyToTheTarget(t *testing.T) {
 	for want, p := range map[string]plan.Plan{
-		"target.nodes=3 workload.load.rate=50/s expect=[linearizable, no acknowledged write is lost]": {
+		"target.nodes=3 workload.load.rate=50/s expect=[linearizable, no acknowledged write is lost, within guarantees]": {
 			Target: plan.Target{Nodes: 3}, Load: plan.Load{Rate: 50},
 		},
-		"workload.load.rate=50/s expect=[]": {Target: serviceTarget, Load: plan.Load{Kind: plan.HTTPKind, Rate: 50}},
-		"expect=[]":                         {Target: serviceTarget, Load: plan.Load{Tool: &plan.Tool{}, Rate: 50}},
+		"workload.load.rate=50/s expect=[within guarantees]": {
+			Target: serviceTarget, Load: plan.Load{Kind: plan.HTTPKind, Rate: 50},
+		},
+		"expect=[within guarantees]": {Target: serviceTarget, Load: plan.Load{Tool: &plan.Tool{}, Rate: 50}},
 	} {
 		set := slices.DeleteFunc(NewBaseCase(&p, 0).Set(nil),
 			func(s string) bool { return strings.HasPrefix(s, "timeline=") })

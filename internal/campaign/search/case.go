@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -135,7 +136,8 @@ func (c Case) Set(userOverrides []string) []string {
 	if c.startsWithWipe() && c.Load.Keyed {
 		out = append(out, "workload.keys.preload=false")
 	}
-	return append(out, "timeline="+c.Timeline(), "expect=["+strings.Join(c.expectations(), ", ")+"]")
+	expectations := append(slices.Clip(c.expectations()), string(expect.WithinGuarantees))
+	return append(out, "timeline="+c.Timeline(), "expect=["+strings.Join(expectations, ", ")+"]")
 }
 
 // startsWithWipe reports whether the case begins by emptying the disks. No write may be acknowledged before they are

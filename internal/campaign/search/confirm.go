@@ -34,21 +34,22 @@ const (
 	// noRecovery is the [Finding.Kind] of all failures in which the store did not recover.
 	noRecovery = "no recovery"
 	// maxReproductionDelay is how long the search may continue before it pauses to reproduce a pending failure.
-	maxReproductionDelay = 5 * time.Minute
+	// Only then can it steer away from that failure.
+	maxReproductionDelay = time.Minute
 	// MaxDismissals is the number of failures with the same symptom that get a full attempt at reproduction without
 	// success. After that, a failure with this symptom gets a shorter attempt: one round of only the smaller half of
 	// its candidate cases.
 	MaxDismissals = 3
 )
 
-// QueueFailure queues a failure for reproduction, unless a failure of the same kind is already confirmed.
+// QueueFailure queues a failure for reproduction, unless a confirmed failure explains it.
 func (l *Lab) QueueFailure(all *Findings, f Failure) error {
 	if f.NotRecovered {
 		f.Property = Liveness
 		f.Kind = noRecovery
 	}
-	if known, err := l.recordIfKnown(all, f); known {
-		return err
+	if l.recordIfKnown(all, f) {
+		return nil
 	}
 	l.Logf("%s after %s; saved in %s", nameFailure(f.Kind, f.StuckReplica),
 		cmp.Or(f.CrashPoint, quantity.Plural(f.Plans, "plan")), f.Run)
@@ -65,22 +66,26 @@ func (l *Lab) QueueFailure(all *Findings, f Failure) error {
 	return nil
 }
 
-// recordIfKnown reports whether a failure of the same kind as f is already confirmed, so that f need not be reproduced.
-//
-// A known failure to recover is still added to the report. It is added as an inconclusive run if a busy host may have
-// caused it, and otherwise as a [FailedRecovery].
-func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
+// recordIfKnown reports whether a confirmed failure explains f, so that f need not be reproduced. It counts f there. If
+// a busy host may have caused f, that is an inconclusive run instead.
+func (l *Lab) recordIfKnown(all *Findings, f Failure) bool {
+	cause := all.causeOf(f.Finding, f.firstSuspect())
 	switch {
-	case !f.NotRecovered:
-		return all.hasKind(f.Finding, f.Cases[len(f.Cases)-1]), nil
-	case !slices.ContainsFunc(all.FailedRecoveries, func(s FailedRecovery) bool { return s.Reproduced }):
-		return false, nil
+	case cause == nil:
+		return false
 	case f.HostMayBeCause:
 		l.search.MoveFailure(f.CrashPoint, "")
 		all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: f.Run, Why: f.Why})
-		return true, nil
+	default:
+		cause.Repeats = append(cause.Repeats, f.Run)
 	}
-	return true, l.AddFailedRecovery(all, f.toFailedRecovery(), f.Cases[0], f.Seed)
+	return true
+}
+
+// firstSuspect returns the smallest candidate reproduction that has a fault.
+func (f Failure) firstSuspect() Case {
+	i := slices.IndexFunc(f.Cases, func(c Case) bool { return len(c.Faults) > 0 })
+	return f.Cases[max(i, 0)]
 }
 
 func (f Failure) toFailedRecovery() FailedRecovery {
@@ -92,6 +97,7 @@ func (f Failure) toFailedRecovery() FailedRecovery {
 		Story:      f.Story,
 
 		StuckReplica: f.StuckReplica,
+		Cause:        f.Cause,
 	}
 }
 
@@ -116,11 +122,15 @@ func (l *Lab) reproducePending(ctx context.Context, all *Findings) error {
 		l.awaitEarlyReproduction()
 		l.earlyRepro = nil
 	}()
-	for len(all.Pending) > 0 && ctx.Err() == nil {
+	for len(all.Pending) > 0 && l.hasTime(ctx) {
 		l.pausedAt = time.Now()
 		l.setActivity("reproducing " + filepath.Base(all.Pending[0].Run))
 		l.awaitEarlyReproduction()
-		err := l.confirmNextFailure(ctx, all)
+		confirming, cancel := l.withDeadline(ctx)
+		err := l.confirmNextFailure(confirming, all)
+		cause := context.Cause(confirming)
+		cancel()
+
 		paused := time.Since(l.pausedAt)
 		all.ReproductionTime += int64(paused)
 		l.startedAt = l.startedAt.Add(paused)
@@ -128,7 +138,10 @@ func (l *Lab) reproducePending(ctx context.Context, all *Findings) error {
 		if errors.Is(err, errSearchDone) {
 			return nil
 		}
-		if err != nil && !errors.Is(err, context.Cause(ctx)) {
+		if err != nil && errors.Is(err, cause) { // The failure may still be pending, and has had its time.
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -151,9 +164,9 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		f.Cases[i].Load = l.Like.Load
 	}
 	resolve := func() { all.Pending = all.Pending[1:] }
-	if known, err := l.recordIfKnown(all, f); known {
+	if l.recordIfKnown(all, f) {
 		resolve()
-		return err
+		return nil
 	}
 	if l.hasFinalFinding(all) {
 		return errSearchDone
@@ -180,6 +193,14 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		l.search.MoveFailure(f.CrashPoint, point)
 		f.CrashPoint = point
 	}
+	f.Cause.setNeeds(r.smallest)
+	// If the time runs out or the search is interrupted, the failure stays a finding.
+	if err := r.checkModel(ctx); err != nil && !errors.Is(err, errInconclusiveRuns) && ctx.Err() == nil {
+		return err
+	}
+	if f.needsStrictModel() && !l.CountsStrictNames {
+		return r.addStrictModelNote(all)
+	}
 	if f.NotRecovered {
 		st := f.toFailedRecovery()
 		st.Reproduced = true
@@ -192,25 +213,13 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		return err
 	}
 	l.search.Store()
-	shrinking, cancel := l.withDeadline(ctx, l.timeForOtherFailures(all))
-	defer cancel()
-	err := r.shrinkAndMeasure(shrinking)
+	err := r.shrinkAndMeasure(ctx)
 	if isTimeout(err) {
 		err = nil
 	}
 	err = errors.Join(err, r.writeScenario(name))
 	l.Logf("%s: %s", r.finding.File, r.finding.failureRateText())
 	return err
-}
-
-// timeForOtherFailures returns the time that shrinking must leave before the search's deadline, so that the failures of
-// other kinds can still be confirmed.
-func (l *Lab) timeForOtherFailures(all *Findings) time.Duration {
-	isNew := func(f Failure) bool { return !all.hasKind(f.Finding, Case{}) }
-	if l.hasFinalFinding(all) || (l.Left() <= 0 && !slices.ContainsFunc(all.Pending, isNew)) {
-		return 0
-	}
-	return l.confirmTimeout()
 }
 
 // keepUnrepeatedProof records a violation that none of the given number of ordinary runs has repeated. Its scenario
@@ -247,6 +256,12 @@ func (l *Lab) dismissFailure(all *Findings, f Failure, attempt *shrinker) (err e
 	l.Logf("%s: %s", filepath.Base(f.Run), f.ShrinkSummary)
 	if f.HostMayBeCause && tries > 0 && !sawOtherFailure {
 		all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: f.Run, Why: f.Why})
+		return nil
+	}
+
+	isRepeat := func(earlier Finding) bool { return earlier.explains(f.Finding, f.firstSuspect()) }
+	if i := slices.IndexFunc(all.Unconfirmed, isRepeat); i >= 0 {
+		all.Unconfirmed[i].Cause.Repeats = append(all.Unconfirmed[i].Cause.Repeats, f.Run)
 		return nil
 	}
 	f.File, err = l.Write(f.Cases[len(f.Cases)-1], filepath.Base(f.Run), f.Seed,

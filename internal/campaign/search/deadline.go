@@ -11,8 +11,10 @@ import (
 )
 
 // A search with a time limit has a deadline in wall time: [Options.TimeLimit] plus [Options.Overtime]. The search's
-// clock stops while it confirms or shrinks a failure. If those pauses are very long, they count against the time limit,
-// so that a failure in the last run still gets half of [Options.ConfirmTimeout].
+// clock stops while it confirms or shrinks a failure.
+//
+// With [Options.ContinueAfterFinding], those pauses also move the deadline. Otherwise very long pauses count against
+// the time limit, so that a failure in the last run still gets half of [Options.ConfirmTimeout].
 
 // DefaultConfirmTimeout is used if [Options.ConfirmTimeout] is 0.
 const DefaultConfirmTimeout = 5 * time.Minute
@@ -39,6 +41,10 @@ func (o Options) DescribeLimits() string {
 		return fmt.Sprintf("no time limit; confirming and shrinking may take %s for each failure, plus the runs that "+
 			"measure its rate", overtime)
 	}
+	if o.ContinueAfterFinding {
+		return fmt.Sprintf("searching for %s, plus the time to confirm and shrink each new failure",
+			quantity.Duration(o.TimeLimit))
+	}
 	return fmt.Sprintf("searching for %s; confirming and shrinking may take up to %s more",
 		quantity.Duration(o.TimeLimit), overtime)
 }
@@ -49,15 +55,26 @@ func (l *Lab) Left() time.Duration {
 }
 
 // deadline returns the time at which a search with a time limit cancels all its runs.
-func (l *Lab) deadline() time.Time { return l.progress.startedAt.Add(l.TimeLimit + l.Overtime()) }
+func (l *Lab) deadline() time.Time {
+	began := l.progress.startedAt
+	if l.ContinueAfterFinding {
+		began = l.startedAt
+	}
+	return began.Add(l.TimeLimit + l.Overtime())
+}
 
-// withDeadline returns a context that ends with the cause errDeadline, reserve before the search's deadline. Without a
+// hasTime reports whether the search has neither been interrupted nor reached its deadline.
+func (l *Lab) hasTime(ctx context.Context) bool {
+	return ctx.Err() == nil && (l.TimeLimit == 0 || time.Now().Before(l.deadline()))
+}
+
+// withDeadline returns a context that ends with the cause errDeadline at the search's deadline, as it is now. Without a
 // time limit, it ends only with ctx.
-func (l *Lab) withDeadline(ctx context.Context, reserve time.Duration) (context.Context, context.CancelFunc) {
+func (l *Lab) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	if l.TimeLimit == 0 {
 		return context.WithCancel(ctx)
 	}
-	return context.WithDeadlineCause(ctx, l.deadline().Add(-reserve), errDeadline)
+	return context.WithDeadlineCause(ctx, l.deadline(), errDeadline)
 }
 
 // newUnfinishedRunError returns the error of a search that had to cancel a run at its deadline.

@@ -13,6 +13,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/internal/run"
 )
 
 // A Search is a hunt or a crashtest. [Lab.RunSearch] calls its methods, and [Job.RecordResult], from a single
@@ -97,7 +98,7 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 	}
 	limit = l.capClusters(limit)
 	d := &searchDriver{Lab: l, findings: all, endedJobs: make(chan endedJob)}
-	ctx, abort := l.withDeadline(ctx, 0)
+	ctx, abort := context.WithCancel(ctx)
 	defer func() {
 		abort()
 		l.awaitEarlyReproduction()
@@ -150,7 +151,7 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 
 // startNextJob starts the search's next job, and reports whether there was one.
 func (d *searchDriver) startNextJob(ctx context.Context) bool {
-	if ctx.Err() != nil || d.draining.Load() || d.hasFinalFinding(d.findings) {
+	if !d.hasTime(ctx) || d.draining.Load() || d.hasFinalFinding(d.findings) {
 		return false
 	}
 	job := d.search.Next(d.numRunning)
@@ -164,8 +165,8 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 	d.findings.Started = append(d.findings.Started,
 		StartedRun{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
 	d.search.Store()
+	ctx, cancel := d.withDeadline(ctx)
 	go func() {
-		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		if job.Optional && d.TimeLimit > 0 {
 			defer time.AfterFunc(d.Left(), cancel).Stop()
@@ -209,6 +210,7 @@ func (d *searchDriver) finishJob(e endedJob) error {
 		}
 		return os.RemoveAll(e.Dir)
 	}
+	d.notePermitted(e)
 	tested, err := e.RecordResult(e.result)
 	d.search.Store()
 	d.untestedRuns++
@@ -221,6 +223,19 @@ func (d *searchDriver) finishJob(e endedJob) error {
 		d.stopErr = untestedRunsError(e.result.Outcome)
 	}
 	return err
+}
+
+// notePermitted counts a run that showed only what the store's guarantees permit, and mentions the first one.
+func (d *searchDriver) notePermitted(e endedJob) {
+	if e.result.Broken == Safety || e.result.Guarantee.Verdict != run.GuaranteeNotPromised {
+		return
+	}
+
+	if d.findings.PermittedRuns == 0 {
+		d.findings.Permitted = e.result.Guarantee.Text
+		d.Logf("%s: an anomaly that is no finding: %s", e.Label, d.findings.Permitted)
+	}
+	d.findings.PermittedRuns++
 }
 
 // untestedRunsError returns the error that ends a search whose runs test nothing. last is the last run's outcome.

@@ -26,8 +26,10 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 	f := all.Pending[i]
 	e := &earlyReproduction{l.newShrinker(&f.Finding), make(chan struct{})}
 	l.earlyRepro = e
+	ctx, release := l.withDeadline(ctx)
 	go func() {
 		defer close(e.done)
+		defer release()
 		ctx, cancel := context.WithTimeout(ctx, l.confirmTimeout())
 		defer cancel()
 		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyReproductionJobs()) {

@@ -20,8 +20,13 @@ type Findings struct {
 
 	Pending     []Failure `json:"pending,omitempty"`     // failures that await reproduction
 	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // failures that no ordinary run reproduced
+	Notes       []Note    `json:"notes,omitempty"`
 	// UncheckedNote describes the violations that the search could not have detected with its load.
 	UncheckedNote string `json:"not_checked,omitempty"`
+	// Permitted describes the first anomaly that the store's guarantees permit, and PermittedRuns counts the runs with
+	// one.
+	Permitted     string `json:"permitted,omitempty"`
+	PermittedRuns int    `json:"permitted_runs,omitempty"`
 	// ReproductionTime is how long the search has paused to reproduce and shrink failures, in nanoseconds.
 	ReproductionTime int64 `json:"reproduce_ns,omitempty"`
 
@@ -55,7 +60,7 @@ func (f *Findings) Resume() {
 			f.FailedRecoveries...),
 		InconclusiveRuns: append([]InconclusiveRun{}, f.InconclusiveRuns...), UncheckedNote: f.UncheckedNote,
 		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started, ReproductionTime: f.ReproductionTime,
-		Earlier: f.Earlier,
+		Notes: f.Notes, Earlier: f.Earlier, Permitted: f.Permitted, PermittedRuns: f.PermittedRuns,
 	}
 }
 
@@ -67,18 +72,6 @@ func (f Findings) UnconfirmedOrPending() []Finding {
 		all = append(all, p.Finding)
 	}
 	return all
-}
-
-// hasKind reports whether a finding of the same kind as found exists. c is the case of the run that produced found.
-func (f *Findings) hasKind(found Finding, c Case) bool {
-	// A finding that needs the strict power-loss model differs from a failure of the same kind under the default model.
-	strict := slices.ContainsFunc(c.Faults, Fault.UsesStrictModel)
-	same := func(o Finding) bool {
-		// Different calls can have different bugs of one kind. A finding that needs no fault explains them all.
-		sameCall := o.Call == found.Call || len(o.Faults) == 0
-		return o.Kind == found.Kind && sameCall && (strict || !o.needsStrictModel())
-	}
-	return slices.ContainsFunc(f.Violations, same)
 }
 
 // A Finding is a violation and the minimal plan that reproduces it.
@@ -105,6 +98,8 @@ type Finding struct {
 
 	// IsProof is set if the history of Run is not linearizable. That is a violation even if no other run repeats it.
 	IsProof bool `json:"proof,omitempty"`
+
+	Cause Cause `json:"cause,omitzero"`
 
 	Guarantee run.Breach `json:"guarantee,omitzero"` // whether the store documents what was violated
 	// Model is the result of repeating the case with the default power-loss model. It is nil unless the case uses the
@@ -140,6 +135,7 @@ type FailedRecovery struct {
 	Reproduced bool   `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
 
 	StuckReplica string `json:"stuck_replica,omitempty"` // see [Finding.StuckReplica]
+	Cause        Cause  `json:"cause,omitzero"`
 
 	// Timeline and Story are those of Run. Older reports lack them.
 	Timeline *Timeline  `json:"timeline,omitempty"`

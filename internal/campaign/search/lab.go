@@ -59,6 +59,7 @@ type Options struct {
 	Dir                  string        // output directory
 	TimeLimit            time.Duration // search time of this invocation; see also [Options.Overtime]
 	ContinueAfterFinding bool          // whether to continue after a violation
+	CountsStrictNames    bool          // whether a failure that needs the strict power-loss model is a finding
 	ConfirmTimeout       time.Duration // time limit for reproducing each failure
 	ShrinkTimeout        time.Duration // time limit for shrinking each finding; 0 disables shrinking
 	Tries                int           // number of runs with which a finding's failure rate is measured
@@ -144,16 +145,18 @@ type RunResult struct {
 	// Requests is the number of requests that succeeded, and Writes the number of writes whose durability was checked.
 	Requests, Writes int
 
+	Symptoms     []string // see [Cause.Symptoms]; nil if the run did not fail
 	Failovers    *run.Failovers
 	Stores       []run.StoreSettings
 	Partitions   []run.Partition
 	MayHideStorm bool // see [run.Expectation.MayHideStorm]
 }
 
-// Finding is like [Outcome.Finding], and adds the timeline of the run.
+// Finding is like [Outcome.Finding], and adds the timeline and the symptoms of the run.
 func (r RunResult) Finding(dir string, searchTime time.Duration, plans int) Finding {
 	f := r.Outcome.Finding(dir, searchTime, plans)
 	f.Timeline = NewTimeline(r.Events, r.Outcome)
+	f.Cause.Symptoms = r.Symptoms
 	return f
 }
 
@@ -182,6 +185,9 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 		Outcome: outcome, Events: events, Time: splitTime(events, began, clock.MonotonicNow()), Calls: res.Calls,
 		Writes: res.Durability.Acknowledged, Partitions: res.Partitions,
 		MayHideStorm: slices.ContainsFunc(res.Expectations, func(e run.Expectation) bool { return e.MayHideStorm }),
+	}
+	if outcome.HasVerdict() && !outcome.Kept {
+		out.Symptoms = symptomsOf(outcome, res)
 	}
 	out.Failovers = res.Failovers
 	out.Stores = res.Target.Stores

@@ -36,6 +36,11 @@ func (f *Findings) MoveTo(dir string) {
 	for i := range f.FailedRecoveries {
 		move(&f.FailedRecoveries[i].Run, &f.FailedRecoveries[i].File)
 	}
+	for i := range f.Notes {
+		if !f.Notes[i].IsKnown {
+			move(&f.Notes[i].Run, &f.Notes[i].File)
+		}
+	}
 	for i := range f.InconclusiveRuns {
 		move(&f.InconclusiveRuns[i].Run)
 	}
@@ -49,7 +54,10 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 		all.Unconfirmed = append(all.Unconfirmed, p.UnconfirmedOrPending()...)
 		all.FailedRecoveries = append(all.FailedRecoveries, p.FailedRecoveries...)
 		all.InconclusiveRuns = append(all.InconclusiveRuns, p.InconclusiveRuns...)
+		all.Notes = append(all.Notes, p.Notes...)
 		all.ReproductionTime += p.ReproductionTime
+		all.Permitted = cmp.Or(all.Permitted, p.Permitted)
+		all.PermittedRuns += p.PermittedRuns
 		all.UncheckedNote = cmp.Or(all.UncheckedNote, p.UncheckedNote)
 		if p.StopReason != "" {
 			stopped = append(stopped, p.StopReason)

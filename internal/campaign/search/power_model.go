@@ -35,8 +35,7 @@ func (m *ModelCheck) String() string {
 		defaultModelParam)
 	switch m.RequiredModel {
 	case "synced":
-		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts +
-			"; --no-strict-names disables that model"
+		return "a POSIX compliance gap, not data loss on ext4, xfs or btrfs: " + counts
 	case "ordered":
 		return "also reproduces with the default power-loss model: " + counts
 	}

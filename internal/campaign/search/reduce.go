@@ -114,8 +114,8 @@ func (s *shrinker) tryInRounds(ctx context.Context, cases []Case, timeout time.D
 	return err
 }
 
-// shrinkAndMeasure shrinks the failing case, measures how its failure depends on the power-loss model and on each
-// fault, and stores the results in the finding. After an error, s.smallest is the smallest failing case so far.
+// shrinkAndMeasure shrinks the failing case, measures how its failure depends on each fault, and stores the results in
+// the finding. After an error, s.smallest is the smallest failing case so far.
 func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 	if s.finding.Kind == noTimeout && len(s.smallest.Faults) == 1 {
 		s.finding.ShrinkSummary = "not shrunk further, because each attempt waits for the timeout"
@@ -124,9 +124,8 @@ func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 	if s.ShrinkTimeout > 0 {
 		err = s.shrink(ctx)
 	}
-	if err == nil && slices.ContainsFunc(s.smallest.Faults, Fault.UsesStrictModel) {
-		s.beginStep("trying the default power-loss model")
-		s.finding.Model, err = retryWithDefaultModel(s.smallest, s.rate, s.newFailFunc(ctx, 1))
+	if !s.smallest.usesStrictModel() && s.finding.Model != nil && s.finding.Model.RequiredModel != "ordered" {
+		s.finding.Model = nil // Shrinking has removed the power loss.
 	}
 	if err == nil && s.ShrinkTimeout > 0 && len(s.smallest.Faults) > 0 && !s.SkipDetailedShrinking {
 		s.beginStep("measuring the rate with fewer faults")
@@ -225,6 +224,7 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 		return nil, context.Cause(ctx)
 	}
 	failed := make([]bool, len(cases))
+	symptoms := make([][]string, len(cases))
 	var group errgroup.Group
 	group.SetLimit(l.capClusters(len(cases)))
 	for i, c := range cases {
@@ -237,7 +237,9 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.RunRound(ctx, r)
-				failed[i] = f.isReproducedBy(o.Outcome)
+				if failed[i] = f.isReproducedBy(o.Outcome); failed[i] {
+					symptoms[i] = o.Symptoms
+				}
 				if o.HasVerdict() && !o.Kept && !failed[i] {
 					l.sawOtherFailure.Store(true)
 				}
@@ -251,6 +253,7 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 		})
 	}
 	err := group.Wait()
+	f.Cause.Symptoms = appendNew(slices.Clip(f.symptoms()), slices.Concat(symptoms...)...)
 	if errors.Is(err, errInconclusiveRuns) && slices.Contains(failed, true) {
 		err = nil
 	}
@@ -275,6 +278,7 @@ func (s *shrinker) writeScenario(name string) (err error) {
 	f.Failed = s.rate.Hits
 	f.Tries = s.rate.N
 	f.Call = CallsOf(s.smallest.Faults)
+	f.Cause.setNeeds(s.smallest)
 	f.Faults = nil
 	for _, entries := range s.smallest.timelineLists() {
 		f.Faults = append(f.Faults, entries...)

@@ -77,7 +77,7 @@ func (f Findings) Summarize(e Effort, coverage summary.Section) summary.Summary 
 	coverage.Title = "Coverage"
 	coverage.Rows = append(f.effortRows(e), coverage.Rows...)
 	limits := summary.Section{Title: "Limits of this result", Rows: f.limitRows(), IsFootnote: true}
-	s.Sections = slices.Concat(s.Sections, f.earlierSections(), []summary.Section{limits, coverage})
+	s.Sections = slices.Concat(s.Sections, f.noteSections(), f.earlierSections(), []summary.Section{limits, coverage})
 	return s
 }
 
@@ -106,6 +106,8 @@ func (f Findings) headline(e Effort, failures []describedFailure) string {
 		return "no failure found, but the " + e.Command + " is incomplete"
 	case len(f.InconclusiveRuns) > 0:
 		return "no failure found, but " + quantity.Plural(len(f.InconclusiveRuns), "run") + " could not be judged"
+	case len(f.Notes) > 0:
+		return "no failure found that counts"
 	case e.Caveat != "":
 		return "no failure found, but " + e.Caveat
 	}
@@ -153,7 +155,7 @@ func (f *Finding) describe(label, unit string, reproduction []summary.Row) descr
 	add("Crash at", f.CrashPoint)
 	add("Call", f.Call)
 	rows = append(rows, summary.List("Faults", f.Faults, len(f.Faults))...)
-	rows = append(rows, reproduction...)
+	rows = slices.Concat(rows, reproduction, f.Cause.repeatRows())
 	if f.Model != nil {
 		add("Model", f.Model.String())
 	}
@@ -217,6 +219,7 @@ func (r FailedRecovery) describe() describedFailure {
 	if r.Reproduced {
 		rows = append(rows, summary.Row{Label: "Repeated", Text: "reproduced in an ordinary run"})
 	}
+	rows = append(rows, r.Cause.repeatRows()...)
 	rows = append(rows, summary.Row{Label: "Logs", Text: filepath.Join(r.Run, run.NodesDir)})
 	return describedFailure{
 		label: "Stuck", kind: nameFailure("the store did not recover", r.StuckReplica), reason: r.Why,
@@ -252,6 +255,10 @@ func nextSteps(file, runDir string, story *run.Story) (rows []summary.Row) {
 func (f Findings) limitRows() (rows []summary.Row) {
 	if f.UncheckedNote != "" {
 		rows = append(rows, summary.Row{Label: "Scope", Text: f.UncheckedNote})
+	}
+	if f.PermittedRuns > 0 {
+		text := fmt.Sprintf("anomalies in %s are no finding: %s", quantity.Plural(f.PermittedRuns, "run"), f.Permitted)
+		rows = append(rows, summary.Row{Label: "Permitted", Text: text})
 	}
 	if f.StopReason != "" {
 		rows = append(rows, summary.Row{Label: "Incomplete", Text: f.StopReason})

@@ -191,7 +191,7 @@ func TestLiveCrashtestFindsEachEngineBugAndNoOther(t *testing.T) {
 	for _, bug := range append(slices.Clone(engineBugs), engineBug{name: "none"}) {
 		for seed := 1; seed <= 5; seed++ {
 			t.Run(fmt.Sprintf("%s/seed%d", bug.name, seed), func(t *testing.T) {
-				r := runOnEngine(t, "crashtest", bug.name, "--for", "60s", "--seed", fmt.Sprint(seed))
+				r := runOnEngine(t, "crashtest", bug.name, "--strict-names", "--for", "60s", "--seed", fmt.Sprint(seed))
 				_, err := os.Stat(filepath.Join(r.outDir, "found-1.yaml"))
 				switch {
 				case bug.name == "none" && r.code != exitPass:

@@ -82,6 +82,7 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	if fresh, ok := s.restartIfOutdated(t.Report.Campaign, t.Report.Findings); ok {
 		t.Report = crashtest.Report{Findings: fresh}
 	}
+	s.addKnownFindings(&t.Report.Findings)
 	t.Campaign.Seed = &t.Seed
 	if !opt.noActions {
 		if t.Actions, err = s.operatorActions(); err != nil {

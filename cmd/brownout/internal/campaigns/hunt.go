@@ -2,6 +2,7 @@ package campaigns
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,10 +39,10 @@ func NewHuntCommand() *cobra.Command {
 time between plans, until the store violates a guarantee. Then reproduce the
 failure, measure its rate, and shrink the plan to a minimal scenario file. The
 scenario supplies the target and the workload; it needs no timeline, and its
-expectations are ignored, except an isolation level. A finding that involves a
-power loss with names: synced is repeated with the default model, to show
-whether it is only a POSIX compliance gap. Run the command again with the same
---out to continue a hunt.
+expectations are ignored, except an isolation level. An anomaly that the
+store's guarantees permit is no finding, and a failure that needs a power loss
+with names: synced is only a note. Run the command again with the same --out to
+continue a hunt.
 
 If the store has a leader, most plans of the first two minutes take it down
 several times in a row, each time for longer than a failover takes. Later
@@ -77,7 +78,7 @@ hunt could not continue, 0 otherwise.`,
 	}
 	opt.RunOptions.TimeLimit = 30 * time.Minute
 	addSearchFlags(cmd, &opt, execute.FlagHelp{
-		"for":     "search time; runs are cancelled at most --confirm plus --shrink later",
+		"for":     "search time, without the time for --confirm and --shrink",
 		"seed":    "random seed (default: random, or that of the hunt in --out)",
 		"dry-run": "print the scenario of the first random plans and exit",
 	})
@@ -106,6 +107,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return err
 	}
 	h := &hunt.Hunter{Lab: s.Lab}
+	h.UncheckedNote = cmp.Or(h.UncheckedNote, s.describeSkippedFaults())
 	if h.Report, err = search.ReadForResume(s.Dir, s.Campaign, hunt.Read); err != nil {
 		return &console.UsageError{Err: err}
 	}
@@ -119,6 +121,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if fresh, ok := s.restartIfOutdated(h.Report.Campaign, h.Report.Findings); ok {
 		h.Report = hunt.Report{Findings: fresh}
 	}
+	s.addKnownFindings(&h.Report.Findings)
 	if file == scenarios.Hunted {
 		h.VariedTargetKind = s.baseScenario.Target.Kind
 		if s.Like.Load.Keyed && !slices.ContainsFunc(opt.Overrides, overridesWorkloadOps) {

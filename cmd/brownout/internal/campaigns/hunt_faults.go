@@ -9,6 +9,7 @@ import (
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/selector"
 	"brownout/internal/target"
 	"brownout/scenarios"
@@ -37,7 +38,28 @@ func (s *faultSearch) maySelectFault(f search.Fault) bool {
 	if needsStacks := f.Kind == plan.CodeDelay; needsStacks && s.noStacks {
 		return false
 	}
-	return (len(s.faultFilter) == 0 || filterSelects(s.faultFilter, f.Kind)) && s.supportsFault(f)
+	if len(s.faultFilter) > 0 {
+		return filterSelects(s.faultFilter, f.Kind) && s.supportsFault(f)
+	}
+	return !s.voidsDurability(f.Kind) && s.supportsFault(f)
+}
+
+// voidsDurability reports whether the store may lose writes after a kind of fault. A run with such a fault could not
+// show a loss that has another cause.
+func (s *faultSearch) voidsDurability(kind string) bool {
+	return target.Guarantees(s.plan.Target).Durability.Excepts(kind)
+}
+
+// describeSkippedFaults names the faults that a hunt leaves out because of the store's guarantees, or returns "".
+func (s *faultSearch) describeSkippedFaults() string {
+	skipped := slices.DeleteFunc(plan.KindsWith(plan.LosesUnsyncedData), func(kind string) bool {
+		return !s.voidsDurability(kind)
+	})
+	if len(skipped) == 0 || len(s.faultFilter) > 0 {
+		return ""
+	}
+	return fmt.Sprintf("no %s was injected: %s", quantity.List(skipped, "or"),
+		target.Guarantees(s.plan.Target).Durability.Text)
 }
 
 // allGraphsFilter lists the values of --fault that select all link graphs and no other fault.

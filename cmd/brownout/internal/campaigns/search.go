@@ -38,6 +38,7 @@ type searchOptions struct {
 	shard          string
 	recoverTimeout time.Duration
 	faults         []string // the kinds and families of faults that a hunt may inject; empty for all
+	known          []string // the paths of earlier searches
 
 	noStrictNames, noActions, noTriggers bool
 }
@@ -54,6 +55,10 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions, help execute.FlagHel
 	f.DurationVar(&opt.ConfirmTimeout, "confirm", opt.ConfirmTimeout, "time limit for reproducing a failure")
 	f.DurationVar(&opt.ShrinkTimeout, "shrink", opt.ShrinkTimeout,
 		"time limit for shrinking a plan; 0 disables shrinking")
+	f.StringArrayVar(&opt.known, "known", nil,
+		"`PATH` of an earlier search, whose findings are listed but change no exit code (repeatable)")
+	f.BoolVar(&opt.CountsStrictNames, "strict-names", false,
+		"count a failure that needs names: synced as a finding, and not as a note")
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
 	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
@@ -89,6 +94,7 @@ type faultSearch struct {
 	faultFilter  []string               // the value of --fault
 	noStacks     bool                   // the value of --no-stacks
 	validEntries map[search.Fault]bool  // see [faultSearch.isValidEntry]
+	known        []search.Findings      // the findings of --known
 	outdated     *search.EarlierSearch  // the results in the directory, if they must be set aside
 }
 
@@ -109,7 +115,14 @@ func newFaultSearch(
 		err := fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, search.MinRecoveryTimeout)
 		return nil, &console.UsageError{Err: err}
 	}
+	if opt.CountsStrictNames && opt.noStrictNames {
+		return nil, &console.UsageError{Err: errors.New("--strict-names contradicts --no-strict-names; remove one")}
+	}
 	part, err := execute.ResolveShard(opt.shard)
+	if err != nil {
+		return nil, err
+	}
+	known, err := readKnownFindings(opt.known)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +145,7 @@ func newFaultSearch(
 	o.Term.Details = opt.Details
 	live := console.NewProgressPrinter(o, "")
 	s := &faultSearch{
-		baseScenario: base, plan: p, source: source, faultFilter: opt.faults,
+		baseScenario: base, plan: p, source: source, faultFilter: opt.faults, known: known,
 		hostSupports: func(string) bool { return true },
 		noStacks:     opt.NoStacks,
 		validEntries: map[search.Fault]bool{},
@@ -323,7 +336,8 @@ const searchReportMark = `"unjudged":`
 
 // searchFiles returns patterns for the names of what a search writes into its directory. Its JSON file comes last.
 func searchFiles(command string) (patterns []string) {
-	for _, series := range strings.Fields("run failovers races calls graphs code try found unconfirmed stuck stall") {
+	const allSeries = "run failovers races calls graphs code try found unconfirmed stuck stall note"
+	for series := range strings.FieldsSeq(allSeries) {
 		patterns = append(patterns, series+"-[0-9]*")
 	}
 	return append(patterns, run.JUnitFile, execute.SummaryPageFile(command), command+".json")

@@ -1,0 +1,147 @@
+package search
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// A Cause groups the failures that one bug explains. A search cannot see the bug, so it goes by the symptoms: the class
+// of anomaly, or the error with which a node ended.
+type Cause struct {
+	// Symptoms holds the main symptom of the failed run first. The others occurred beside it, or in its reproductions.
+	Symptoms []string `json:"symptoms,omitempty"`
+	// Needs lists the kinds of fault and action in the smallest failing case, and Workload is that case's workload.
+	Needs    []string `json:"needs,omitempty"`
+	Workload string   `json:"workload,omitempty"`
+	// Repeats lists the directories of the later runs that failed in the same way.
+	Repeats []string `json:"repeats,omitempty"`
+}
+
+// symptomsByKind joins the kinds of anomaly that differ only in which request happened to meet the damage.
+var symptomsByKind = map[string]string{
+	"non-monotonic read":   "stale read",
+	"missing append":       "stale read",
+	"lost append":          lostWrite,
+	"write lost":           lostWrite,
+	"resurrected value":    lostWrite,
+	"lost update":          lostWrite,
+	"diverging appends":    lostWrite,
+	"append in two places": lostWrite,
+	"split brain":          lostWrite,
+	"diverged replica":     lostWrite,
+}
+
+const lostWrite = "lost acknowledged write"
+
+func symptomOfKind(kind string) string { return cmp.Or(symptomsByKind[kind], kind) }
+
+// variablePart matches a word with a digit, such as a time, an index, an address or the name of a node.
+var variablePart = regexp.MustCompile(`[\w.:+-]*\d[\w.:+-]*`)
+
+// symptomsOf returns the symptoms of a failed run, beginning with that of its outcome.
+func symptomsOf(o Outcome, res run.Result) []string {
+	main := symptomOfKind(o.Kind)
+	if o.Stuck {
+		main = noRecovery
+	}
+
+	hasError := func(n run.FailedNode) bool { return n.Exited > 0 && n.FirstError != "" }
+	if i := slices.IndexFunc(res.FailedNodes, hasError); i >= 0 && o.Broken != Safety {
+		words := strings.Fields(variablePart.ReplaceAllString(res.FailedNodes[i].FirstError, "N"))
+		main = "exit: " + strings.Join(words, " ")
+	}
+
+	var others []string
+	if o.FailedToRecover() {
+		others = append(others, noRecovery)
+	}
+	for _, c := range res.Consistency.Violations {
+		others = append(others, symptomOfKind(c.Label))
+	}
+	return appendNew([]string{main}, others...)
+}
+
+func appendNew(list []string, more ...string) []string {
+	for _, element := range more {
+		if !slices.Contains(list, element) {
+			list = append(list, element)
+		}
+	}
+	return list
+}
+
+// setNeeds records what the smallest failing case has.
+func (c *Cause) setNeeds(smallest Case) {
+	c.Workload = smallest.Workload
+	c.Needs = nil
+	for _, f := range smallest.Faults {
+		c.Needs = appendNew(c.Needs, f.Kind)
+	}
+}
+
+// symptoms returns the symptoms of a finding. An older report has only the kind.
+func (f *Finding) symptoms() []string {
+	if f.Cause.Symptoms == nil {
+		return []string{symptomOfKind(f.Kind)}
+	}
+	return f.Cause.Symptoms
+}
+
+// explains reports whether a failure repeats the finding. c is the failure's first suspect.
+func (f *Finding) explains(failure Finding, c Case) bool {
+	// Different calls can have different bugs of one kind. A finding that needs no fault explains them all.
+	isSameCall := f.Call == failure.Call || len(f.Faults) == 0
+	// A finding that needs the strict power-loss model differs from the same failure under the default model.
+	isPossible := !f.needsStrictModel() || c.usesStrictModel()
+	return slices.Contains(f.symptoms(), failure.symptoms()[0]) && isSameCall && isPossible
+}
+
+func (c Case) usesStrictModel() bool { return slices.ContainsFunc(c.Faults, Fault.UsesStrictModel) }
+
+// causeOf returns the cause of the finding, note or reproduced failure to recover that explains a failure, or nil.
+func (f *Findings) causeOf(failure Finding, c Case) *Cause {
+	for i := range f.Violations {
+		if f.Violations[i].explains(failure, c) {
+			return &f.Violations[i].Cause
+		}
+	}
+	for i, r := range f.FailedRecoveries {
+		if r.Reproduced && new(r.asFinding()).explains(failure, c) {
+			return &f.FailedRecoveries[i].Cause
+		}
+	}
+	for i := range f.Notes {
+		if f.Notes[i].explains(failure, c) {
+			return &f.Notes[i].Cause
+		}
+	}
+	return nil
+}
+
+// asFinding returns the fields that a failure to recover shares with a finding.
+func (r FailedRecovery) asFinding() Finding {
+	return Finding{
+		Property: Liveness, Kind: noRecovery, Why: r.Why, CrashPoint: r.CrashPoint, Call: r.Call, Run: r.Run,
+		File: r.File, StuckReplica: r.StuckReplica, Cause: r.Cause,
+	}
+}
+
+// Causes returns the causes that the search knows, so that it can steer away from them.
+func (f *Findings) Causes() (causes []Cause) {
+	for _, v := range f.Violations {
+		causes = append(causes, v.Cause)
+	}
+	for _, r := range f.FailedRecoveries {
+		causes = append(causes, r.Cause)
+	}
+	for _, n := range f.Notes {
+		if !n.needsStrictModel() { // The default model avoids it.
+			causes = append(causes, n.Cause)
+		}
+	}
+	return causes
+}

@@ -1,0 +1,169 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+var (
+	kill            = Fault{Kind: "process.kill", Params: "on: all"}
+	plainPowerLoss  = Fault{Kind: "power.loss", Params: "on: all"}
+	strictPowerLoss = Fault{Kind: "power.loss", Params: "on: all, " + StrictModelParam}
+)
+
+func violationOf(labels ...string) run.Result {
+	res := run.Result{Verdict: run.Violation}
+	for _, label := range labels {
+		res.Consistency.Violations = append(res.Consistency.Violations, run.Conflict{Label: label})
+	}
+	return res
+}
+
+func crashWith(lastError string) run.Result {
+	crashed := run.FailedNode{Exited: 1, FirstError: lastError}
+	return run.Result{Verdict: run.Fail, Reason: run.NodeEnded, FailedNodes: []run.FailedNode{crashed}}
+}
+
+// A buggyStore is a testbed whose runs have the result of the first fault that has one. The others pass.
+type buggyStore struct {
+	sourceTestbed
+	bugs map[Fault]run.Result
+}
+
+func (s buggyStore) Run(_ context.Context, r Round) (run.Result, error) {
+	res := run.Result{Verdict: run.Pass, Phases: []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}}
+	if i := slices.IndexFunc(r.Faults, func(f Fault) bool { return s.bugs[f].Verdict != "" }); i >= 0 {
+		res = s.bugs[r.Faults[i]]
+	}
+	return res, writeEmptyEvents(r.Dir)
+}
+
+// A faultList is a search that runs each of its faults once.
+type faultList struct {
+	Lab
+	faults   []Fault
+	started  int
+	findings Findings
+}
+
+func (*faultList) Progress() (string, float64) { return "", 0 }
+func (*faultList) MoveFailure(_, _ string)     {}
+func (*faultList) Store()                      {}
+
+func (l *faultList) Next(int) *Job {
+	if l.started == len(l.faults) {
+		return nil
+	}
+
+	c := Case{Nodes: NumberedLayout(1), Faults: []Fault{l.faults[l.started]}}
+	job := &Job{Round: l.Round(c, 1, l.started)}
+	job.RecordResult = func(o RunResult) (bool, error) {
+		if o.Kept {
+			return true, nil
+		}
+		return true, l.QueueFailure(&l.findings, Failure{Finding: o.Finding(job.Dir, 0, 1), Cases: []Case{c}})
+	}
+	l.started++
+	return job
+}
+
+func (l *faultList) search(t *testing.T, bugs map[Fault]run.Result, faults ...Fault) Findings {
+	l.Dir = t.TempDir()
+	l.Like.Nodes = NumberedLayout(1)
+	l.Testbed = buggyStore{bugs: bugs}
+	l.Log = func(time.Duration, string) {}
+	l.faults = faults
+
+	l.Start(0)
+	if err := l.RunSearch(t.Context(), l, &l.findings, 1); err != nil {
+		t.Fatal(err)
+	}
+	return l.findings
+}
+
+func collecting() *faultList {
+	return &faultList{Lab: Lab{Options: Options{ContinueAfterFinding: true}}}
+}
+
+func TestFailuresWithOneSymptomAreOneFindingWithACount(t *testing.T) {
+	for name, tt := range map[string]struct {
+		first, second run.Result
+		want          int
+	}{
+		"two names of a stale read": {violationOf("stale read"), violationOf("non-monotonic read"), 1},
+		"seen beside a loss":        {violationOf("lost append", "stale read"), violationOf("stale read"), 1},
+		"a loss after a stale read": {violationOf("stale read"), violationOf("lost append"), 2},
+		"one panic":                 {crashWith("n1: index 17 out of range"), crashWith("n3: index 5 out of range"), 1},
+		"two panics":                {crashWith("index 17 out of range"), crashWith("nil map"), 2},
+	} {
+		bugs := map[Fault]run.Result{kill: tt.first, plainPowerLoss: tt.second}
+		found := collecting().search(t, bugs, kill, plainPowerLoss).Violations
+		if len(found) != tt.want || len(found[0].Cause.Repeats) != 2-tt.want {
+			t.Errorf("%s: got %+v, want %d findings", name, found, tt.want)
+		}
+	}
+}
+
+func TestFailureThatNeedsStrictNamesNeitherEndsASearchNorFailsIt(t *testing.T) {
+	lost := violationOf("lost append")
+	onlyStrict := map[Fault]run.Result{strictPowerLoss: lost}
+
+	search := &faultList{}
+	found := search.search(t, onlyStrict, strictPowerLoss, kill, strictPowerLoss)
+	if verdict := found.VerdictOf(3, 3); verdict != run.Pass || search.started != 3 || len(found.Notes) != 1 {
+		t.Errorf("%s after %d runs, with the notes %+v", verdict, search.started, found.Notes)
+	}
+
+	asked := &faultList{Lab: Lab{Options: Options{CountsStrictNames: true}}}
+	if verdict := asked.search(t, onlyStrict, strictPowerLoss).VerdictOf(1, 1); verdict != run.Violation {
+		t.Errorf("if the user asks: %s", verdict)
+	}
+
+	underDefaultModel := WithDefaultPowerLossModel([]Fault{strictPowerLoss})[0]
+	for name, other := range map[string]Fault{"the default model": underDefaultModel, "a kill": kill} {
+		bugs := map[Fault]run.Result{strictPowerLoss: lost, other: lost}
+		if verdict := new(faultList).search(t, bugs, strictPowerLoss, kill).VerdictOf(2, 2); verdict != run.Violation {
+			t.Errorf("if %s loses writes too: %s", name, verdict)
+		}
+	}
+}
+
+func TestKnownFindingIsListedButOnlyANewOneFailsTheSearch(t *testing.T) {
+	bugs := map[Fault]run.Result{kill: violationOf("stale read"), plainPowerLoss: crashWith("nil map")}
+	earlier := collecting().search(t, bugs, kill)
+
+	for want, faults := range map[run.Verdict][]Fault{run.Pass: {kill, kill}, run.Violation: {kill, kill, plainPowerLoss}} {
+		nightly := &faultList{}
+		nightly.findings.AddKnown(earlier)
+		nightly.findings.AddKnown(earlier) // as a resumed search does
+
+		found := nightly.search(t, bugs, faults...)
+		listed := fmt.Sprint(found.noteSections())
+		if found.VerdictOf(2, 2) != want || strings.Count(listed, "stale read, seen again in 2 runs") != 1 {
+			t.Errorf("got %s and %s, want %s", found.VerdictOf(2, 2), listed, want)
+		}
+	}
+}
+
+func TestConfirmingTakesNoTimeFromASearchThatCollects(t *testing.T) {
+	lab := &Lab{Options: Options{TimeLimit: time.Hour, ConfirmTimeout: time.Minute, ContinueAfterFinding: true}}
+	lab.Start(0)
+	lab.progress.startedAt = lab.startedAt.Add(-2 * time.Hour) // It has paused for that long.
+
+	if left := lab.Left(); left < 30*time.Minute || !lab.hasTime(t.Context()) {
+		t.Errorf("%v are left", left)
+	}
+}
+
+func writeEmptyEvents(dir string) error {
+	return errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, run.EventsFile), nil, 0o644))
+}
