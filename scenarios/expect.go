@@ -3,6 +3,7 @@ package scenarios
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
+	"brownout/internal/target"
 	"brownout/internal/workload/catalog"
 	"brownout/scenarios/internal/spec"
 )
@@ -226,3 +228,51 @@ func (s *Scenario) faultListHint() string {
 
 // faultID returns the ID of the fault at index i, such as f1.
 func faultID(i int) string { return "f" + strconv.Itoa(i+1) }
+
+func expectationKind(text string) expect.Kind {
+	parsed, _ := expect.Parse(text) // Validation reports an error.
+	return parsed.Kind
+}
+
+func (s *Scenario) isWithinGuarantees() bool {
+	return slices.ContainsFunc(s.Expect, func(e Expectation) bool {
+		return expectationKind(e.Text) == expect.WithinGuarantees
+	})
+}
+
+// withSurvivableCrashes turns the power losses of a timeline of failovers into kills, if the store need not keep its
+// writes in a power loss. Each later loss would otherwise be permitted, whatever its cause.
+func (s Scenario) withSurvivableCrashes() Scenario {
+	if !s.Timeline.NeedsFailover || !s.isWithinGuarantees() {
+		return s
+	}
+
+	store := s.Target.toPlan()
+	s.Timeline.Faults = slices.Clone(s.Timeline.Faults)
+	for i := range s.Timeline.Faults {
+		f := &s.Timeline.Faults[i]
+		if kind := target.SurvivableCrash(store, f.Kind); kind != f.Kind {
+			f.Kind = kind
+			f.Provider = ""
+			f.Params = maps.Clone(f.Params)
+			maps.DeleteFunc(f.Params, func(name string, _ any) bool { return name != "restart" })
+		}
+	}
+	return s
+}
+
+// dropPermittedExpectations removes the expectations that the store need not meet under the plan's faults.
+func dropPermittedExpectations(p *plan.Plan) {
+	permitted := target.PermittedIn(p)
+	p.Expect = slices.DeleteFunc(p.Expect, func(e plan.Expectation) bool {
+		switch expectationKind(e.Text) {
+		case expect.Linearizable:
+			return permitted.StaleReads || permitted.LostWrites
+		case expect.Durable:
+			return permitted.LostWrites
+		case expect.WithinGuarantees:
+			return true
+		}
+		return false
+	})
+}

@@ -94,7 +94,8 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})
 	}
-	if p.WithinGuarantees = full.isWithinGuarantees(); p.WithinGuarantees {
+	p.WithinGuarantees = full.isWithinGuarantees()
+	if p.WithinGuarantees {
 		dropPermittedExpectations(p)
 	}
 	if err := workload.ValidateLoad(p.Load); err != nil {

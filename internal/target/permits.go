@@ -24,3 +24,12 @@ func PermittedIn(p *plan.Plan) Permitted {
 	guarantees := Guarantees(p.Target)
 	return Permitted{StaleReads: isWaived(guarantees.Consistency), LostWrites: isWaived(guarantees.Durability)}
 }
+
+// SurvivableCrash returns a kill instead of a kind of fault that loses unsynced data, if the store need not keep its
+// writes in that. It returns any other kind unchanged.
+func SurvivableCrash(t plan.Target, kind string) string {
+	if plan.EffectsOf(kind, nil).Any(plan.LosesUnsyncedData) && Guarantees(t).Durability.Excepts(kind) {
+		return "process.kill"
+	}
+	return kind
+}

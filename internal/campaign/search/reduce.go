@@ -237,7 +237,8 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.RunRound(ctx, r)
-				if failed[i] = f.isReproducedBy(o.Outcome); failed[i] {
+				failed[i] = f.isReproducedBy(o.Outcome)
+				if failed[i] {
 					symptoms[i] = o.Symptoms
 				}
 				if o.HasVerdict() && !o.Kept && !failed[i] {
