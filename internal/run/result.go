@@ -53,6 +53,7 @@ type Result struct {
 	Progress      Progress      `json:"progress"`
 	LongestOutage *Outage       `json:"longest_outage,omitempty"` // nil unless it is notable
 	Failovers     *Failovers    `json:"failovers,omitempty"`      // nil without an outage of the leader
+	RareWork      RareWork      `json:"rare_work,omitzero"`       // empty unless the run seeks failures
 	Partitions    []Partition   `json:"partitions,omitempty"`     // the progress of each connected majority
 	Recovery      *Recovery     `json:"recovery,omitempty"`       // nil without a disturbance and a recovery phase
 	Diagnosis     Diagnosis     `json:"diagnosis"`

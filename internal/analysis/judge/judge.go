@@ -167,6 +167,9 @@ func buildResult(
 	}
 	res.Stopped = earlyStop(rec)
 	res.SeeksFailures = rec.Plan.NeedsFailover || rec.Plan.Search != nil
+	if res.SeeksFailures {
+		res.RareWork = experiment.FindRareWork(rec, &res)
+	}
 	res.Restarts = countRestarts(rec)
 	res.LeaderChanges = len(loadmetrics.LeaderChanges(rec))
 	res.ClientErrors = rec.History.Errors.MostCommon()

@@ -2,14 +2,11 @@ package hunt
 
 import (
 	"fmt"
-	"io/fs"
 	"slices"
-	"strings"
 
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
 	"brownout/internal/run"
-	"brownout/internal/run/nodelog"
 )
 
 // Activity counts what the stores of a hunt were seen to go through. A pass says nothing about the code for the rest.
@@ -21,6 +18,8 @@ type Activity struct {
 	// replica has led.
 	WithSnapshot   int `json:"clusters_with_snapshot"`
 	WithAllLeaders int `json:"clusters_with_all_leaders"`
+
+	RareWork run.RareWork `json:"rare_work,omitzero"` // of all clusters together
 }
 
 func (a Activity) plus(other Activity) Activity {
@@ -30,12 +29,13 @@ func (a Activity) plus(other Activity) Activity {
 		Crashes:        a.Crashes + other.Crashes,
 		WithSnapshot:   a.WithSnapshot + other.WithSnapshot,
 		WithAllLeaders: a.WithAllLeaders + other.WithAllLeaders,
+		RareWork:       a.RareWork.Plus(other.RareWork),
 	}
 }
 
 // readActivity returns the activity of one run.
-func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity, error) {
-	activity := Activity{Clusters: 1, Elections: len(electionsUnderLoad(events))}
+func readActivity(events []run.Event, work run.RareWork, replicas []string) Activity {
+	activity := Activity{Clusters: 1, Elections: len(electionsUnderLoad(events)), RareWork: work}
 	neverLed := slices.Clone(replicas)
 
 	for _, e := range events {
@@ -52,12 +52,10 @@ func readActivity(runDir fs.FS, events []run.Event, replicas []string) (Activity
 	if len(neverLed) == 0 {
 		activity.WithAllLeaders = 1
 	}
-
-	hasSnapshot, err := hasLoggedSnapshot(runDir)
-	if hasSnapshot {
+	if work.Snapshot == run.Seen {
 		activity.WithSnapshot = 1
 	}
-	return activity, err
+	return activity
 }
 
 // electionsUnderLoad returns the elections that a hunt counts, as its activity and as a state that a plan has reached.
@@ -66,23 +64,6 @@ func electionsUnderLoad(events []run.Event) []run.LeaderEvent {
 		events = events[:end]
 	}
 	return slices.DeleteFunc(run.LeadershipOf(events).Elections(), func(e run.LeaderEvent) bool { return e.At <= 0 })
-}
-
-// hasLoggedSnapshot searches the logs, because no interface reports a snapshot of any program.
-func hasLoggedSnapshot(runDir fs.FS) (found bool, err error) {
-	files, _ := fs.Glob(runDir, run.NodesDir+"/*/std*.log") // The pattern is valid.
-	for _, file := range files {
-		err = nodelog.Scan(runDir, file, func(line nodelog.Entry) {
-			if !found && strings.Contains(line.Text, "napshot") {
-				topic, _ := line.Topic()
-				found = topic == nodelog.TopicSnapshot || topic == nodelog.TopicRestore
-			}
-		})
-		if found || err != nil {
-			break
-		}
-	}
-	return found, err
 }
 
 // activityRows say what a store with a leader went through, what it did not, and how to reach that.
@@ -97,23 +78,17 @@ func (r Report) activityRows() []summary.Row {
 		activity.WithSnapshot, quantity.Plural(activity.Clusters, "cluster"), activity.WithAllLeaders)
 	rows := []summary.Row{{Label: "Seen", Text: seen}}
 
-	var missing, remedies []string
-	note := func(isMissing bool, what, remedy string) {
-		if isMissing {
-			missing = append(missing, what)
-			remedies = append(remedies, remedy)
-		}
-	}
-	note(activity.Elections == 0, "an election", "shorten the store's election timeout, or raise --for")
-	note(activity.Elections > 0 && activity.WithAllLeaders == 0, "each replica as the leader", "raise --for")
-	note(activity.Crashes == 0, "a crash", "allow process.kill or power.loss")
-	note(activity.WithSnapshot == 0, "a snapshot in a node's log",
-		"let the store take and log a snapshot every 100 writes, and keep about 200 log entries")
+	var gaps run.Gaps
+	gaps.AddIf(activity.Elections == 0, "an election", "shorten the store's election timeout, or raise --for")
+	gaps.AddIf(activity.Elections > 0 && activity.WithAllLeaders == 0, "each replica as the leader", "raise --for")
+	gaps.AddIf(activity.Crashes == 0, "a crash", "allow process.kill or power.loss")
+	work := activity.RareWork
+	work.Snapshot = run.SightingOf(activity.WithSnapshot > 0) // An older report has only the count.
+	gaps.AddRareWork(work)
 
-	if missing == nil {
+	missing, remedies := gaps.Texts()
+	if missing == "" {
 		return rows
 	}
-	return append(rows,
-		summary.Row{Label: "Not seen", Text: strings.Join(missing, "; ")},
-		summary.Row{Label: "To reach", Text: strings.Join(remedies, "; ")})
+	return append(rows, summary.Row{Label: "Not seen", Text: missing}, summary.Row{Label: "To reach", Text: remedies})
 }

@@ -3,7 +3,6 @@ package hunt
 import (
 	"strings"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"brownout/internal/run"
@@ -24,24 +23,8 @@ func TestActivityCountsOnlyWhatWasSeenUnderLoad(t *testing.T) {
 		{[]string{"n1", "n2", "n3"}, Activity{Clusters: 1, Elections: 1, Crashes: 1}},
 		{[]string{"n1", "n2"}, Activity{Clusters: 1, Elections: 1, Crashes: 1, WithAllLeaders: 1}},
 	} {
-		if got, err := readActivity(fstest.MapFS{}, events, tt.replicas); got != tt.want || err != nil {
-			t.Errorf("%v: %+v, %v; want %+v", tt.replicas, got, err, tt.want)
-		}
-	}
-}
-
-func TestSnapshotCountsOnlyIfANodeLogsOne(t *testing.T) {
-	for line, want := range map[string]bool{
-		"[INFO] snapshot: creating new snapshot: path=/data/1":       true,
-		`{"level":"info","msg":"saved snapshot to disk"}`:            true,
-		"Installed remote snapshot":                                  true,
-		"Snapshotting: 0x100 to /data/snapshot.100":                  true,
-		`{"msg":"starting","snapshot-count":10000}`:                  false,
-		"[ERROR] error creating snapshot: disk full":                 false,
-		"no snapshot found; restoring from a snapshot is not needed": false,
-	} {
-		if got, err := hasLoggedSnapshot(fstest.MapFS{"nodes/n1/stderr.log": {Data: []byte(line)}}); got != want {
-			t.Errorf("%s: %t, %v", line, got, err)
+		if got := readActivity(events, run.RareWork{}, tt.replicas); got != tt.want {
+			t.Errorf("%v: %+v; want %+v", tt.replicas, got, tt.want)
 		}
 	}
 }
@@ -60,6 +43,23 @@ func TestPassSaysWhatWasNotSeenAndHowToReachIt(t *testing.T) {
 	r.Activity.WithSnapshot = 1
 	if screen := screenOf(t, r); strings.Contains(screen, "Not seen") {
 		t.Errorf("nothing is missing, but:\n%s", screen)
+	}
+}
+
+func TestRareWorkIsMissingOnlyIfNoClusterHadIt(t *testing.T) {
+	r := Report{Runs: 3, Plans: 4, Failovers: &FailoverCoverage{}}
+	r.Activity = Activity{Elections: 9, Crashes: 3, WithAllLeaders: 1}
+	for _, work := range []run.RareWork{
+		{Snapshot: run.Seen, Delete: run.NotSeen, MemberChange: run.NotSeen},
+		{Snapshot: run.NotSeen, MemberChange: run.Seen},
+		{Snapshot: run.NotSeen, MemberChange: run.NotSeen},
+	} {
+		r.Activity = r.Activity.plus(readActivity(nil, work, nil))
+	}
+
+	screen := strings.Join(strings.Fields(screenOf(t, r)), " ")
+	if want := "Not seen a delete To reach add delete to workload.mix"; !strings.Contains(screen, want) {
+		t.Errorf("want %q in: %s", want, screen)
 	}
 }
 

@@ -261,7 +261,7 @@ func (c *callSearch) recordCallRun(s Session, r search.Round, o search.RunResult
 	}
 	record(covered)
 	if o.HasVerdict() {
-		if err := c.tally.Add(tried, run.FS(r.Dir)); err != nil {
+		if err := c.tally.Add(tried, run.FS(r.Dir), o.RareWork); err != nil {
 			return err
 		}
 	}

@@ -65,7 +65,7 @@ func (t *CoverageTally) UncoveredCells(cells []Cell) []Cell {
 }
 
 // Add adds the coverage of a run's plans, which it reads from the run's events and node logs.
-func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
+func (t *CoverageTally) Add(s Session, fsys fs.FS, work run.RareWork) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return err
@@ -74,11 +74,8 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
-	activity, err := readActivity(fsys, events, s.Nodes.Scope(selector.Word{}).Replicas().Names())
-	if err != nil {
-		return err
-	}
-	t.Activity = t.Activity.plus(activity)
+	replicas := s.Nodes.Scope(selector.Word{}).Replicas().Names()
+	t.Activity = t.Activity.plus(readActivity(events, work, replicas))
 
 	elections := electionsUnderLoad(events)
 	t.addActions(events)

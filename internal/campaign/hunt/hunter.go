@@ -275,7 +275,7 @@ func (h *Hunter) recordOutcome(s Session, r search.Round, o search.RunResult, f 
 // addCoverage adds the plans and the file operations of a run with a verdict to the coverage.
 func (h *Hunter) addCoverage(s Session, r search.Round, o search.RunResult) error {
 	s.Plans = s.PlansStartedBy(o.At) // Later plans ran against a store that was already broken, so they do not count.
-	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
+	if err := h.tally.Add(s, run.FS(r.Dir), o.RareWork); err != nil {
 		return err
 	}
 	h.Report.addLeaderOutages(o.Failovers)

@@ -147,6 +147,7 @@ type RunResult struct {
 
 	Symptoms     []string // see [Cause.Symptoms]; nil if the run did not fail
 	Failovers    *run.Failovers
+	RareWork     run.RareWork
 	Stores       []run.StoreSettings
 	Partitions   []run.Partition
 	MayHideStorm bool // see [run.Expectation.MayHideStorm]
@@ -190,6 +191,7 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 		out.Symptoms = symptomsOf(outcome, res)
 	}
 	out.Failovers = res.Failovers
+	out.RareWork = res.RareWork
 	out.Stores = res.Target.Stores
 	for _, phase := range res.Phases {
 		out.Requests += int(phase.Ops["all"].OK)

@@ -30,7 +30,6 @@ var allowedSentenceSearches = []string{
 
 	// These read the logs and the errors of the store under test.
 	"internal/report/html/logs_read.go:keepIfSevere",
-	"internal/campaign/hunt/activity.go:hasLoggedSnapshot",
 	"internal/campaign/hunt/coverage.go:Add",
 	"internal/campaign/hunt/coverage.go:readStateLogLines",
 

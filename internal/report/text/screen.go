@@ -72,7 +72,7 @@ func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
 	if showsLatency(r) {
 		availability = s.printLatency
 	}
-	s.printSections(s.printTimeline, availability, s.printExpectationsAndChecks)
+	s.printSections(s.printTimeline, availability, s.printExpectationsAndChecks, s.printRareWork)
 	if r.Story == nil {
 		s.printSections(s.printFailedNodes, func() { s.printExplanation(); s.printNextSteps() })
 		s.printEnd()

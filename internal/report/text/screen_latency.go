@@ -172,6 +172,18 @@ func (s *shortReport) printAvailability() {
 	}
 }
 
+// printRareWork ends a pass of a store with failovers with what it was never seen to do.
+func (s *shortReport) printRareWork() {
+	var gaps run.Gaps
+	gaps.AddRareWork(s.result.RareWork)
+
+	missing, remedies := gaps.Texts()
+	if missing != "" && s.result.Verdict == run.Pass && s.result.Failovers != nil {
+		s.printClippedField("Not seen", missing, unlimitedRows)
+		s.printClippedField("To reach", remedies, unlimitedRows)
+	}
+}
+
 // printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row
 // for the recovery.
 func (s *shortReport) printLatency() {

@@ -92,3 +92,14 @@ func TestRunThatSeeksFailuresShowsLatenciesOnlyIfALimitWasMissed(t *testing.T) {
 		}
 	}
 }
+
+func TestPassWithFailoversEndsWithWhatNeverHappened(t *testing.T) {
+	r := passingResult()
+	r.Failovers = &run.Failovers{Outages: 2, Completed: 2}
+	r.RareWork = run.RareWork{Snapshot: run.Seen, Delete: run.NotSeen, MemberChange: run.NotSeen}
+
+	const want = "Not seen   a delete; a change of members\n"
+	if screen := renderShortForm(t, r); !strings.Contains(screen, want) {
+		t.Errorf("want %q in\n%s", want, screen)
+	}
+}
