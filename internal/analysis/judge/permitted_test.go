@@ -23,7 +23,8 @@ func TestOnlyAnUnclaimedAnomalyThatTheGuaranteesPermitIsNoViolation(t *testing.T
 		{"a permitted stale read", record.Record{Plan: within}, run.PromisedNo, "stale read", true},
 		{"a scenario without the expectation", record.Record{}, run.PromisedNo, "stale read", false},
 		{
-			"a scenario that claims more than the store", record.Record{Plan: within, Expectations: claimed},
+			"a scenario that claims more than the store",
+			record.Record{Plan: within, Expectations: claimed},
 			run.PromisedNo, "stale read", false,
 		},
 		{"a store that promises fresh reads", record.Record{Plan: within}, run.PromisedYes, "stale read", false},
