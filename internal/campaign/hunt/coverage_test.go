@@ -47,7 +47,11 @@ func TestCoverageCountsFaultPlansAndClusterStates(t *testing.T) {
 	log := zero.Add(s.planStarts[1]+time.Second).Format("2006-01-02T15:04:05.000Z") +
 		" [INFO]  n2.raft: Installed remote snapshot\nnot a line of a log\n"
 	tally := NewCoverageTally()
-	err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: []byte(events.String())}, run.NodesDir + "/n2/stderr.log": {Data: []byte(log)}}, run.RareWork{})
+	files := fstest.MapFS{
+		run.EventsFile:                  {Data: []byte(events.String())},
+		run.NodesDir + "/n2/stderr.log": {Data: []byte(log)},
+	}
+	err := tally.Add(s, files, run.RareWork{})
 	if err != nil || tally.Plans != 3 || tally.PlansWithEqualReplicas != 1 || tally.InjectedPlans[plans[2].Cell] != 0 {
 		t.Errorf("%d plans, %v, %v", tally.Plans, tally.InjectedPlans, err)
 	}

@@ -36,7 +36,8 @@ func steerPlans(known *search.Findings, number int, plans []Plan) []Plan {
 		}
 
 		isAvoided := func(f search.Fault) bool { return f.Kind == cause.Needs[number%len(cause.Needs)] }
-		rest := slices.DeleteFunc(slices.Clone(plans), func(p Plan) bool { return slices.ContainsFunc(p.Faults, isAvoided) })
+		hasAvoided := func(p Plan) bool { return slices.ContainsFunc(p.Faults, isAvoided) }
+		rest := slices.DeleteFunc(slices.Clone(plans), hasAvoided)
 		if len(rest) > 0 {
 			plans = rest
 		}
