@@ -2,7 +2,6 @@ package liveness
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 
 	"brownout/cluster"
@@ -19,11 +18,7 @@ func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Moni
 	if server, ok := n.Target().(cluster.Server); ok {
 		if diag, err := tcpdiag.Open(n.NetNS()); err == nil { // without sock_diag, only the process can be observed
 			defer diag.Close()
-			port := uint16(server.ClientPort())
-			listens = func() bool {
-				addrs, _ := diag.ListeningAddrs()
-				return slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return a.Port() == port })
-			}
+			listens = diag.WatchPort(uint16(server.ClientPort()))
 		}
 	}
 	hasPort := false

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -67,16 +68,46 @@ func (s *Socket) Conns() ([]Conn, error) {
 
 // ListeningAddrs returns the addresses of listening sockets, except that of brownout's own proxy.
 func (s *Socket) ListeningAddrs() (addrs []netip.AddrPort, err error) {
+	listeners, err := s.listeners()
+	for _, c := range listeners {
+		addrs = append(addrs, c.Local)
+	}
+	return addrs, err
+}
+
+func (s *Socket) listeners() ([]Conn, error) {
 	const listen = 10 // TCP_LISTEN
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	conns, err := s.listConns(1 << listen)
-	for _, c := range conns {
-		if c.Local != netns.ProxyAddr {
-			addrs = append(addrs, c.Local)
+	return slices.DeleteFunc(conns, func(c Conn) bool { return c.Local == netns.ProxyAddr }), err
+}
+
+// WatchPort returns a function that reports whether a socket listens on a port. It first looks up the socket that it
+// found last, because listing the sockets walks a table of the whole host.
+func (s *Socket) WatchPort(port uint16) (isOpen func() bool) {
+	var last *Conn
+	return func() bool {
+		if last != nil && s.exists(*last) {
+			return true
 		}
+
+		last = nil
+		listeners, _ := s.listeners() // After an error, no socket is known to listen.
+		if i := slices.IndexFunc(listeners, func(c Conn) bool { return c.Local.Port() == port }); i >= 0 {
+			last = &listeners[i]
+		}
+		return last != nil
 	}
-	return addrs, err
+}
+
+// exists reports whether the kernel still has the same socket at its address.
+func (s *Socket) exists(c Conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	req := make([]byte, reqV2Size)
+	c.fillRequest(req)
+	return s.roundTrip(unix.SOCK_DIAG_BY_FAMILY, unix.NLM_F_ACK, req, func([]byte) error { return nil }) == nil
 }
 
 // ClosingConns returns the connections that this end has closed and the kernel still keeps.

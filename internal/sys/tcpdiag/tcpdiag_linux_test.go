@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/vishvananda/netlink"
@@ -200,5 +201,31 @@ func BenchmarkConns(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestWatchedPortFollowsItsListeners(t *testing.T) {
+	ns, _ := newConnections(t, 0)
+	s, err := Open(ns)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+
+	isOpen := s.WatchPort(7000)
+	for _, addr := range []string{"127.0.0.1:7000", "127.0.0.1:7000", ":7000"} {
+		l, err := netns.Listen(t.Context(), ns, "tcp", addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		listeners, _ := s.listeners()
+		if !isOpen() || !isOpen() || slices.ContainsFunc(listeners, func(c Conn) bool { return !s.exists(c) }) {
+			t.Errorf("%s is not found", addr)
+		}
+
+		l.Close()
+		if isOpen() {
+			t.Errorf("%s is found after it was closed", addr)
+		}
 	}
 }
