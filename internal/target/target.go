@@ -84,6 +84,7 @@ var Defs = []Def{
 	},
 	{
 		Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe, ProfileHold: 3 * time.Second,
+		Variants:       etcd.HuntVariants,
 		ProfileWarmup:  compiledWarmup,
 		LowThresholds:  map[string]string{"snapshot_count": "100"},
 		FastElections:  map[string]string{"heartbeat": "30ms", "election": "300ms"},

@@ -17,7 +17,7 @@ func detector(config map[string]string) run.FailureDetector {
 // overrides implements [kind.Kind.Overrides].
 func overrides(config map[string]string, nodes int) []run.ChangedSetting {
 	snapshotCount := "10000"
-	if strings.HasPrefix(config["version"]+".", "3.5.") {
+	if isVersion35(config) {
 		snapshotCount = "100000"
 	}
 	return []run.ChangedSetting{
@@ -25,4 +25,8 @@ func overrides(config map[string]string, nodes int) []run.ChangedSetting {
 		{Name: "--strict-reconfig-check", Value: "false", Default: "true"},
 		kind.ProcsOverride(config, nodes),
 	}
+}
+
+func isVersion35(config map[string]string) bool {
+	return strings.HasPrefix(config["version"]+".", "3.5.")
 }

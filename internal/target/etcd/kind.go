@@ -39,6 +39,8 @@ const linearizable, serializable = "linearizable", "serializable"
 // optionRole is the setting that selects the role of the clients' user: the role named rootUser, or readWriteRole.
 const optionRole, readWriteRole = "role", "readwrite"
 
+const optionCommitInterval, optionCompactionBatch = "commit_interval", "compaction_batch"
+
 // settings lists the etcd options that a plan can set by name. Any other option goes into the "flags" setting. The
 // defaults are etcd's, except for "procs".
 var settings = []kind.Setting{
@@ -72,6 +74,14 @@ var settings = []kind.Setting{
 		Name: "snapshot_count", Min: 1, Max: 1 << 40, Default: "10000",
 		Doc: "the number of new log entries after which a node takes a snapshot. Outside brownout, etcd 3.5 " +
 			"defaults to 100000",
+	},
+	{
+		Name: optionCommitInterval, Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Hour),
+		Doc: "the longest time until a node commits the applied writes to its database. etcd's default is 100ms",
+	},
+	{
+		Name: optionCompactionBatch, Min: 1, Max: 1 << 30,
+		Doc: "the number of revisions that a compaction deletes in one step. etcd's default is 1000",
 	},
 	{
 		Name: "quota", Type: kind.Bytes, Min: 1 << 16, Max: 1 << 40, Default: "2GiB",

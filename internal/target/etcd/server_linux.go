@@ -158,11 +158,23 @@ func (s *Server) Command(n *cluster.Node) cluster.Command {
 
 // settingsFlags converts the settings to etcd's command-line flags.
 func settingsFlags(config map[string]string) []string {
-	return append([]string{
+	flags := []string{
 		"--heartbeat-interval=" + settingInMilliseconds(config, "heartbeat"),
 		"--election-timeout=" + settingInMilliseconds(config, "election"),
 		"--snapshot-count=" + config["snapshot_count"], "--quota-backend-bytes=" + config["quota"],
-	}, strings.Fields(config["flags"])...)
+	}
+
+	if config[optionCommitInterval] != "" {
+		flags = append(flags, "--backend-batch-interval="+settingInMilliseconds(config, optionCommitInterval)+"ms")
+	}
+	if limit := config[optionCompactionBatch]; limit != "" {
+		prefix := "--"
+		if isVersion35(config) {
+			prefix = "--experimental-"
+		}
+		flags = append(flags, prefix+"compaction-batch-limit="+limit)
+	}
+	return append(flags, strings.Fields(config["flags"])...)
 }
 
 func httpURL(a netip.Addr, port int) string {
