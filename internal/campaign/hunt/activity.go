@@ -49,7 +49,7 @@ func readActivity(events []run.Event, work run.RareWork, replicas []string) Acti
 			neverLed = slices.DeleteFunc(neverLed, func(node string) bool { return node == e.Node })
 		}
 	}
-	if len(neverLed) == 0 {
+	if len(neverLed) == 0 && len(replicas) > 1 {
 		activity.WithAllLeaders = 1
 	}
 	if work.Snapshot == run.Seen {

@@ -5,6 +5,7 @@
 //
 // The plans depend only on the seed, the coverage so far and the outcomes.
 //
+// variation.go gives each cluster another configuration, and steering.go avoids the known failures.
 // scheduler.go divides the clusters among the random plans and the other searches.
 // The failover_*.go files take the leader down again and again, and get most of a hunt's first minutes.
 // The race_*.go files replace a leader that is in the middle of something.
@@ -22,7 +23,6 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/seed"
-	"brownout/internal/target"
 )
 
 // A Cell is one unit of a hunt's coverage: a combination of a fault family, the target node's role, and the cluster
@@ -301,18 +301,4 @@ func (d *Generator) randomFault(r sampler, from []faultTemplate, family, target 
 		}
 	}
 	return f
-}
-
-// SettingsForRun returns the settings that exercise a target's rarer code paths in one run, and the cluster states that
-// cannot occur with those settings.
-func SettingsForRun(kind string, run int) (out []search.Setting, unreachableStates []string) {
-	d, _ := target.Lookup(kind)
-	if d.Variants == nil {
-		return nil, nil
-	}
-	sets, unreachableStates := d.Variants(run)
-	for _, s := range sets {
-		out = append(out, s)
-	}
-	return out, unreachableStates
 }

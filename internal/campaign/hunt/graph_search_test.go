@@ -44,6 +44,7 @@ func TestHuntReportsAStallOnlyAfterALongRunAndPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHunter(fakeTestbed(storeWithStall), t.TempDir())
 		h.Jobs = 3
+		h.TimeLimit = 20 * time.Minute
 		h.UseGraphs(Graphs(threeNodes), 14*time.Second)
 		r, err := h.Run(t.Context())
 		screen := screenOf(t, r)

@@ -18,10 +18,9 @@ import (
 // A Hunter runs a hunt: it injects random fault plans until one makes the store violate a guarantee.
 type Hunter struct {
 	search.Lab
-	Generator        *Generator
-	VariedTargetKind string   // kind of the target if its settings should vary between runs, and otherwise ""; see [SettingsForRun]
-	Workloads        []string // workload kinds that alternate with the scenario's own workload, one per run
-	Report           Report   // report of the hunt to resume; zero for a new hunt
+	Generator *Generator
+	Variation Variation
+	Report    Report // report of the hunt to resume; zero for a new hunt
 
 	failovers       *failoverSearch // nil unless the target has a leader; see [Hunter.UseFailovers]
 	races           *raceSearch     // nil unless the failover plans can include a race
@@ -30,14 +29,18 @@ type Hunter struct {
 	code            *codeSearch     // nil unless the hunt holds functions; see [Hunter.UseCode]
 	scheduler       scheduler
 	tally           *CoverageTally
-	queuedSessions  []Session    // sessions that have been generated but not started
+	plannedCells    Coverage     // of the random plans that earlier invocations have injected, or this one has started
 	runsStarted     int          // number of runs of random plans started, including those of earlier invocations
 	firstRun        int          // number of the first run of this invocation
 	plansInProgress atomic.Int64 // number of plans that the runs in progress have begun
 }
 
-// plansPerRun is the number of plans injected into one cluster. The run's recording is judged as a whole.
-const plansPerRun = 11
+const (
+	// plansPerRun is the number of random plans injected into one cluster. The run's recording is judged as a whole.
+	plansPerRun = 11
+	// plansPerVariedRun is lower, so that a hunt gets through more combinations of features.
+	plansPerVariedRun = 5
+)
 
 // extraReplicationJobs is the number of runs that a hunt adds for failover plans and link graphs, if the host has
 // capacity. Such runs mostly wait.
@@ -73,11 +76,22 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 	}
 
 	like, unreachableStates := h.caseOfRun(number)
-	plans := h.Generator.Draw(number, plansPerRun, coverage, unreachableStates...)
-	if number%runsPerEarlyPowerLoss == 0 {
-		plans = h.Generator.withEarlyPowerLoss(plans)
+	like = h.withSize(like, number)
+	generator := h.Generator
+	if like.IsSingleNode {
+		generator = generator.forSingleNode()
 	}
-	plans = steerPlans(&h.Report.Findings, number, plans)
+
+	count := plansPerRun
+	if h.Variation.Features {
+		count = plansPerVariedRun
+	}
+	plans := generator.Draw(number, count, coverage, unreachableStates...)
+	plans = generator.withMaintenancePlans(number, plans)
+	if number%runsPerEarlyPowerLoss == 0 {
+		plans = generator.withEarlyPowerLoss(plans)
+	}
+	plans = h.limitStrictModel(steerPlans(&h.Report.Findings, number, plans))
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
@@ -91,17 +105,6 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 		s = NewSession(like, plans)
 	}
 	return s
-}
-
-// caseOfRun returns the settings and the workload of the run with the given number; see [SettingsForRun].
-func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []string) {
-	like = h.Like
-	like.Settings, unreachableStates = SettingsForRun(h.VariedTargetKind, number)
-	workloads := steerWorkloads(&h.Report.Findings, number, h.Workloads)
-	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(workloads)+1); turn > 0 {
-		like.Workload = workloads[turn-1]
-	}
-	return like, unreachableStates
 }
 
 // minLength returns the length of the run if the store recovers from each plan immediately.
@@ -120,6 +123,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Generator.FileOps = h.Report.FileOps
 	h.runsStarted = h.Report.Runs - h.Report.runsWithOwnNumbers()
 	h.firstRun = h.runsStarted
+	h.plannedCells = maps.Clone(h.tally.InjectedPlans)
 	h.scheduler = scheduler{shares: h.newShares()}
 	h.updateReport()
 	limit := h.ParallelRuns()
@@ -140,10 +144,14 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 // Next returns the next run to start, or nil if there is none. It implements [search.Search].
 func (h *Hunter) Next(int) *search.Job { return h.scheduler.next(h.SearchTime()) }
 
-// nextRandomRun returns the next run of random plans, or nil. The plans for a group of parallel runs are generated
-// together, after all earlier runs have ended, so that they do not depend on which run ends first.
+// nextRandomRun returns the next run of random plans, or nil. It prefers the cells with the fewest planned plans, so that
+// it does not depend on which run ends first.
 func (h *Hunter) nextRandomRun(running int) *search.Job {
-	if h.Generator.Empty() || h.calls.hasUntriedFaults() {
+	maxRunning := h.ParallelRuns()
+	if h.Variation.Size { // Clusters of one node take less of the host.
+		maxRunning *= 2
+	}
+	if running >= maxRunning || h.Generator.Empty() || h.calls.hasUntriedFaults() {
 		return nil
 	}
 
@@ -151,25 +159,15 @@ func (h *Hunter) nextRandomRun(running int) *search.Job {
 	if h.calls != nil && h.runsStarted == h.firstRun { // the first plans must not depend on how long the calls took
 		timeLeft = h.TimeLimit
 	}
-	if running == 0 && len(h.queuedSessions) == 0 {
-		planned := maps.Clone(h.tally.InjectedPlans)
-		for i := range h.ParallelRuns() {
-			s := h.generateSession(h.Campaign.Shard.GlobalIndex(h.runsStarted+i), timeLeft, planned)
-			for _, p := range s.Plans {
-				planned[p.Cell]++
-			}
-			h.queuedSessions = append(h.queuedSessions, s)
-		}
-	}
-	if len(h.queuedSessions) == 0 {
-		return nil
-	}
-	s := h.queuedSessions[0]
+	s := h.generateSession(h.Campaign.Shard.GlobalIndex(h.runsStarted), timeLeft, h.plannedCells)
 	isRequired := h.runsStarted == h.firstRun && !h.failovers.hasStarted()
 	if !isRequired && !h.CanStartTrial(s.Before+s.Plans[0].length()+search.NodeCheckTime) {
 		return nil
 	}
-	h.queuedSessions = h.queuedSessions[1:]
+
+	for _, p := range s.Plans {
+		h.plannedCells[p.Cell]++
+	}
 	return h.newJob(s)
 }
 
@@ -283,7 +281,7 @@ func (h *Hunter) addCoverage(s Session, r search.Round, o search.RunResult) erro
 		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool {
 			return !slices.Contains(h.Generator.replicas, op.Node) || op.Op == run.MissingFileOp
 		})
-		h.Report.FileOps = mergeFrequentOps(h.Report.FileOps, ops)
+		h.Report.FileOps = mergeFileOps(h.Report.FileOps, ops, o.Events)
 		h.Generator.FileOps = h.Report.FileOps
 	}
 	return nil

@@ -182,7 +182,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				failed := run.Result{Verdict: run.Fail, Reason: run.NotRecovered}
 				return failed, []run.Event{exitEvent(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
 			},
-			run.Fail, 7, "hunt.json run-1 run-2 run-3 run-4", "runs failed in this way",
+			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "runs failed in this way",
 		},
 		{
 			"only inconclusive search runs",

@@ -33,9 +33,17 @@ func (h *Hunter) newShares() []*share {
 		{next: h.calls.next, weightInOpening: 6, weightLater: 2},
 		{next: h.failovers.next, weightInOpening: 6, weightLater: 2},
 		{next: h.races.next, weightInOpening: 0, weightLater: 3},
-		{next: h.nextRandomRun, weightInOpening: 2, weightLater: 2},
+		{next: h.nextRandomRun, weightInOpening: 2, weightLater: h.weightOfRandomPlansLater()},
 		{next: h.graphSearch.next, weightInOpening: h.weightOfGraphsInOpening(), weightLater: 1},
 	}
+}
+
+// weightOfRandomPlansLater is higher if the workload's features vary, because only the random plans explore them.
+func (h *Hunter) weightOfRandomPlansLater() int {
+	if h.Variation.Features {
+		return 12
+	}
+	return 2
 }
 
 // weightOfGraphsInOpening lets the link graphs wait for the failover plans, if there are any.

@@ -23,13 +23,6 @@ func causesToAvoid(known *search.Findings, number int) []search.Cause {
 // steerPlans returns a run's plans without those that have one of the faults or actions that a known failure needs.
 // Successive runs leave out each of them in turn. It keeps the plans if none would remain.
 func steerPlans(known *search.Findings, number int, plans []Plan) []Plan {
-	plans = slices.Clone(plans)
-	if known.HasStrictModelNote() {
-		for i := range plans {
-			plans[i].Faults = search.WithDefaultPowerLossModel(plans[i].Faults)
-		}
-	}
-
 	for _, cause := range causesToAvoid(known, number) {
 		if cause.Needs == nil {
 			continue
@@ -45,11 +38,35 @@ func steerPlans(known *search.Findings, number int, plans []Plan) []Plan {
 	return plans
 }
 
-// steerWorkloads returns the workloads of a run without those that fail without any fault.
-func steerWorkloads(known *search.Findings, number int, workloads []string) []string {
-	return slices.DeleteFunc(slices.Clone(workloads), func(workload string) bool {
-		return slices.ContainsFunc(causesToAvoid(known, number), func(cause search.Cause) bool {
-			return cause.Workload == workload && cause.Needs == nil
-		})
-	})
+// steerSettings returns the case without one of the settings of each known failure that needs no fault, if it has them
+// all.
+func steerSettings(known *search.Findings, number int, c search.Case) search.Case {
+	for _, cause := range causesToAvoid(known, number) {
+		lacks := func(s search.Setting) bool { return !s.IsIn(c.Settings) }
+		if cause.Needs != nil || len(cause.Settings) == 0 || slices.ContainsFunc(cause.Settings, lacks) {
+			continue
+		}
+
+		avoided := cause.Settings[number%len(cause.Settings)]
+		c.Settings = slices.DeleteFunc(slices.Clone(c.Settings), func(s search.Setting) bool { return slices.Equal(s, avoided) })
+	}
+	return c
+}
+
+// limitStrictModel returns a run's plans with the strict power-loss model only where it is worth its cost. Its damage
+// can show many plans later, and is then slow to reproduce. Unless such a failure counts as a finding, only the last
+// plan keeps that model, and only until it has led to a note.
+func (h *Hunter) limitStrictModel(plans []Plan) []Plan {
+	hasNote := h.Report.HasStrictModelNote()
+	if h.CountsStrictNames && !hasNote {
+		return plans
+	}
+
+	plans = slices.Clone(plans)
+	for i := range plans {
+		if hasNote || i < len(plans)-1 {
+			plans[i].Faults = search.WithDefaultPowerLossModel(plans[i].Faults)
+		}
+	}
+	return plans
 }

@@ -10,18 +10,17 @@ import (
 func TestMostRunsLeaveOutWhatAKnownFailureNeeds(t *testing.T) {
 	known := &search.Findings{Violations: []search.Finding{
 		{Cause: search.Cause{Needs: []string{"power.loss"}}},
-		{Cause: search.Cause{Workload: "watch"}},
+		{}, // needs no fault
 	}}
 	crash := Plan{Faults: []search.Fault{{Kind: "net.delay"}, {Kind: "power.loss"}}}
 	pause := Plan{Faults: []search.Fault{{Kind: "process.pause"}}}
 
-	var plans, workloads []int
+	var plans []int
 	for number := range runsPerUnsteeredRun {
 		plans = append(plans, len(steerPlans(known, number, []Plan{crash, pause})))
-		workloads = append(workloads, len(steerWorkloads(known, number, []string{"watch", "lease"})))
 	}
-	if want := []int{1, 1, 1, 2}; !slices.Equal(plans, want) || !slices.Equal(workloads, want) {
-		t.Errorf("the runs have %v plans and %v workloads, want %v", plans, workloads, want)
+	if want := []int{1, 1, 1, 2}; !slices.Equal(plans, want) {
+		t.Errorf("the runs have %v plans, want %v", plans, want)
 	}
 
 	if len(steerPlans(known, 0, []Plan{crash})) != 1 {
@@ -29,13 +28,43 @@ func TestMostRunsLeaveOutWhatAKnownFailureNeeds(t *testing.T) {
 	}
 }
 
-func TestPowerLossesGetTheDefaultModelAfterANoteOnTheStrictOne(t *testing.T) {
-	note := search.Note{Finding: search.Finding{Model: &search.ModelCheck{RequiredModel: "synced"}}}
-	note.Cause.Needs = []string{"power.loss"}
+func TestMostRunsLeaveOutASettingThatFailsWithoutAFault(t *testing.T) {
+	loud, other := search.Setting{"workload.progress=1s"}, search.Setting{"workload.value=1KiB"}
+	known := &search.Findings{Violations: []search.Finding{{Cause: search.Cause{Settings: []search.Setting{loud}}}}}
+
+	var kept []int
+	for number := range runsPerUnsteeredRun {
+		c := steerSettings(known, number, search.Case{Settings: []search.Setting{loud, other}})
+		kept = append(kept, len(c.Settings))
+	}
+	if want := []int{1, 1, 1, 2}; !slices.Equal(kept, want) {
+		t.Errorf("the runs have %v settings, want %v", kept, want)
+	}
+}
+
+func TestStrictModelIsKeptForTheLastPlanUntilItHasANote(t *testing.T) {
+	notes := []search.Note{{Finding: search.Finding{Model: &search.ModelCheck{RequiredModel: "synced"}}}}
 	strict := Plan{Faults: []search.Fault{{Kind: "power.loss", Params: search.StrictModelParam}}}
 
-	plans := steerPlans(&search.Findings{Notes: []search.Note{note}}, 0, []Plan{strict, {}})
-	if len(plans) != 2 || plans[0].Faults[0].UsesStrictModel() {
-		t.Errorf("got %+v", plans)
+	for _, tt := range []struct {
+		counts bool
+		notes  []search.Note
+		want   []bool
+	}{
+		{false, nil, []bool{false, true}},
+		{false, notes, []bool{false, false}},
+		{true, nil, []bool{true, true}},
+	} {
+		var h Hunter
+		h.CountsStrictNames = tt.counts
+		h.Report.Notes = tt.notes
+
+		var got []bool
+		for _, p := range h.limitStrictModel([]Plan{strict, strict}) {
+			got = append(got, p.Faults[0].UsesStrictModel())
+		}
+		if !slices.Equal(got, tt.want) {
+			t.Errorf("%+v: got %v", tt, got)
+		}
 	}
 }

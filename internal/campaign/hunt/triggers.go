@@ -10,10 +10,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A FileOp is a frequent kind of file operation, at which a hunt can aim a trigger or a disk fault.
+// A FileOp is a kind of file operation at which a hunt can aim a trigger or a disk fault.
 type FileOp struct {
 	Op   string `json:"op"`
 	File string `json:"file"` // glob pattern; "" matches any file
+	// Action is the kind of operator action during which the operation was seen. It is "" for a frequent operation.
+	Action string `json:"action,omitempty"`
 }
 
 // applyTo limits a fault or a trigger to the operation.
@@ -51,7 +53,7 @@ func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 	if !d.useTriggers {
 		return p
 	}
-	ops := slices.Concat(defaultFileOps, d.FileOps)
+	ops := slices.DeleteFunc(slices.Concat(defaultFileOps, d.FileOps), func(op FileOp) bool { return op.Action != "" })
 	p.Faults = slices.Clone(p.Faults)
 	main := &p.Faults[p.Main]
 	change := func(modify func(*search.Fault)) {
@@ -69,26 +71,40 @@ func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 	}
 	if r.IntN(3) == 0 {
 		change(func(f *search.Fault) {
-			var when search.Params
-			when.Set("on", cmp.Or(f.Params.Get("on"), "all"))
-			ops[r.IntN(len(ops))].applyTo(&when)
-			when.Set("hold", string(r.fillPlaceholders("{before|after}", "")))
-			f.When = string(when)
+			f.When = r.triggerAt(cmp.Or(f.Params.Get("on"), "all"), ops[r.IntN(len(ops))])
 			f.Wait = triggerWait
 		})
 	}
 	return p
 }
 
-// mergeFrequentOps returns the known operations together with the frequent operations among seen, sorted.
-func mergeFrequentOps(known []FileOp, seen []run.FileOp) []FileOp {
-	known = slices.Clone(known)
+// triggerAt returns the fields of a trigger that holds a file operation of some nodes, before or after its effect.
+func (s sampler) triggerAt(nodes string, op FileOp) string {
+	var when search.Params
+	when.Set("on", nodes)
+	op.applyTo(&when)
+	when.Set("hold", string(s.fillPlaceholders("{before|after}", "")))
+	return string(when)
+}
+
+// mergeFileOps returns the known operations together with those of a run that were frequent or part of a maintenance
+// action, sorted.
+func mergeFileOps(known []FileOp, seen []run.FileOp, events []run.Event) []FileOp {
+	found := opsInMaintenance(seen, events)
 	for _, s := range seen {
-		if op := (FileOp{s.Op, s.File}); s.Count >= minFrequentCalls && len(known) < maxFileOps &&
-			!slices.Contains(known, op) {
+		if s.Count >= minFrequentCalls {
+			found = append(found, FileOp{Op: s.Op, File: s.File})
+		}
+	}
+
+	known = slices.Clone(known)
+	for _, op := range found {
+		if len(known) < maxFileOps && !slices.Contains(known, op) {
 			known = append(known, op)
 		}
 	}
-	slices.SortFunc(known, func(a, b FileOp) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Op, b.Op)) })
+	slices.SortFunc(known, func(a, b FileOp) int {
+		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Op, b.Op), cmp.Compare(a.Action, b.Action))
+	})
 	return known
 }

@@ -15,10 +15,10 @@ import (
 func TestEnablingEventTriggeredFaultsChangesOnlyOneFaultPerPlan(t *testing.T) {
 	plain, with := NewGenerator(1, threeNodes, supportsAll), NewGenerator(1, threeNodes, supportsAll)
 	with.UseTriggers()
-	with.FileOps = mergeFrequentOps(nil, []run.FileOp{
+	with.FileOps = mergeFileOps(nil, []run.FileOp{
 		{Op: "rename", File: "*.snap", Count: 50},
 		{Op: "mkdir", File: "rare", Count: 1},
-	})
+	}, nil)
 	var drawn []search.Fault
 	for n := range 20 {
 		plans := with.Draw(n, plansPerRun, Coverage{})
@@ -57,7 +57,7 @@ func TestNonDefaultWorkloadGetsItsVerdictFromItsOwnChecks(t *testing.T) {
 	for verdict, want := range map[run.Verdict]search.Outcome{
 		run.Pass:         {Kept: true, At: search.AtEnd},
 		run.Inconclusive: {At: search.AtEnd},
-		run.Violation:    {Broken: search.Safety, Kind: "gap", At: 7},
+		run.Violation:    {Broken: search.Safety, Kind: "gap", IsLabelled: true, At: 7},
 	} {
 		res := run.Result{Verdict: verdict, Checks: []run.Check{{
 			Verdict:    verdict,

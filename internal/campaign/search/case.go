@@ -19,6 +19,11 @@ import (
 // together.
 type Setting []string
 
+// IsIn reports whether a list has the setting.
+func (s Setting) IsIn(list []Setting) bool {
+	return slices.ContainsFunc(list, func(other Setting) bool { return slices.Equal(s, other) })
+}
+
 // A Case describes one run of a search: its faults, nodes, load and settings. These are the parts that shrinking can
 // reduce after a failure. The scenario supplies the rest.
 type Case struct {
@@ -35,8 +40,12 @@ type Case struct {
 	Recover time.Duration `json:"recover_ns"`
 	// UsersRecover is Recover before a search has added the time that its longer plans need.
 	UsersRecover time.Duration `json:"users_recover_ns,omitempty"`
+	// IsSingleNode is set if the case has one node, whatever the scenario's number; see [Case.OnSingleNode].
+	IsSingleNode bool `json:"single_node,omitempty"`
 	// ToleratesFollowerLoss is the timeline's key of that name.
 	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
+
+	needsAllSettings bool // whether shrinking has tried the case without each of its settings
 }
 
 // The expectations of a key-value workload.
@@ -47,6 +56,13 @@ const (
 
 // NumberedLayout returns the layout of a cluster without node groups, whose nodes are named n1 to nN.
 func NumberedLayout(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
+
+// OnSingleNode returns the case with a cluster of one node.
+func (c Case) OnSingleNode() Case {
+	c.IsSingleNode = true
+	c.Nodes = NumberedLayout(1)
+	return c
+}
 
 // isResizable reports whether the override target.nodes can change the number of replicas. That is possible only for a
 // target without node groups.
@@ -120,11 +136,11 @@ func (c Case) Length() time.Duration { return c.Before + LatestEnd(c.Faults) + c
 // overrides.
 func (c Case) Set(userOverrides []string) []string {
 	var out []string
-	for _, s := range c.Settings {
-		out = append(out, s...)
-	}
 	if c.Workload != "" {
 		out = append(out, "workload.kind="+c.Workload, "workload.mix={}")
+	}
+	for _, s := range c.Settings {
+		out = append(out, s...)
 	}
 	out = append(out, userOverrides...)
 	if c.isResizable() {

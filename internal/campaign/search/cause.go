@@ -12,11 +12,13 @@ import (
 // A Cause groups the failures that one bug explains. A search cannot see the bug, so it goes by the symptoms: the class
 // of anomaly, or the error with which a node ended.
 type Cause struct {
-	// Symptoms holds the main symptom of the failed run first. The others occurred beside it, or in its reproductions.
+	// Symptoms holds the main symptom of the failed run first. The others occurred in its reproductions, once
+	// those had no settings left that may have caused another bug.
 	Symptoms []string `json:"symptoms,omitempty"`
-	// Needs lists the kinds of fault and action in the smallest failing case, and Workload is that case's workload.
-	Needs    []string `json:"needs,omitempty"`
-	Workload string   `json:"workload,omitempty"`
+	// Needs lists the kinds of fault and action in the smallest failing case.
+	Needs []string `json:"needs,omitempty"`
+	// Settings lists the settings without which that case no longer failed. It is nil unless shrinking has tried that.
+	Settings []Setting `json:"settings,omitempty"`
 	// Repeats lists the directories of the later runs that failed in the same way.
 	Repeats []string `json:"repeats,omitempty"`
 }
@@ -62,6 +64,11 @@ func symptomsOf(o Outcome, res run.Result) []string {
 	for _, c := range res.Consistency.Violations {
 		others = append(others, symptomOfKind(c.Label))
 	}
+	for _, check := range res.Checks {
+		for _, violation := range check.Violations {
+			others = append(others, symptomOfKind(violation.Label))
+		}
+	}
 	return appendNew([]string{main}, others...)
 }
 
@@ -74,9 +81,15 @@ func appendNew(list []string, more ...string) []string {
 	return list
 }
 
+func (c Case) hasOnlyNeededSettings() bool { return c.needsAllSettings || len(c.Settings) == 0 }
+
 // setNeeds records what the smallest failing case has.
 func (c *Cause) setNeeds(smallest Case) {
-	c.Workload = smallest.Workload
+	c.Settings = nil
+	if smallest.hasOnlyNeededSettings() {
+		c.Settings = smallest.Settings
+	}
+
 	c.Needs = nil
 	for _, f := range smallest.Faults {
 		c.Needs = appendNew(c.Needs, f.Kind)
@@ -97,7 +110,10 @@ func (f *Finding) explains(failure Finding, c Case) bool {
 	isSameCall := f.Call == failure.Call || len(f.Faults) == 0
 	// A finding that needs the strict power-loss model differs from the same failure under the default model.
 	isPossible := !f.needsStrictModel() || c.usesStrictModel()
-	return slices.Contains(f.symptoms(), failure.symptoms()[0]) && isSameCall && isPossible
+	// A bug that needs no fault depends on the settings alone, so it cannot show without them.
+	lacks := func(s Setting) bool { return !s.IsIn(c.Settings) }
+	lacksSetting := len(f.Faults) == 0 && slices.ContainsFunc(f.Cause.Settings, lacks)
+	return slices.Contains(f.symptoms(), failure.symptoms()[0]) && isSameCall && isPossible && !lacksSetting
 }
 
 func (c Case) usesStrictModel() bool { return slices.ContainsFunc(c.Faults, Fault.UsesStrictModel) }
@@ -128,6 +144,15 @@ func (r FailedRecovery) asFinding() Finding {
 		Property: Liveness, Kind: noRecovery, Why: r.Why, CrashPoint: r.CrashPoint, Call: r.Call, Run: r.Run,
 		File: r.File, StuckReplica: r.StuckReplica, Cause: r.Cause,
 	}
+}
+
+// addRepeat counts a failure under the finding that explains it, and reports whether there is one.
+func (f *Findings) addRepeat(failure Finding, c Case) bool {
+	cause := f.causeOf(failure, c)
+	if cause != nil {
+		cause.Repeats = append(cause.Repeats, failure.Run)
+	}
+	return cause != nil
 }
 
 // Causes returns the causes that the search knows, so that it can steer away from them.

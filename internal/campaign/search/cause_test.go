@@ -164,6 +164,30 @@ func TestConfirmingTakesNoTimeFromASearchThatCollects(t *testing.T) {
 	}
 }
 
+func TestLabelledAnomalyIsNotReproducedByAnotherOne(t *testing.T) {
+	f := Finding{Property: Safety, Kind: "missing event", IsLabelled: true}
+	for want, symptoms := range map[bool][]string{true: {"early progress", "missing event"}, false: {"early progress"}} {
+		if got := f.isReproducedBy(RunResult{Broken: Safety, Symptoms: symptoms}); got != want {
+			t.Errorf("%v: reproduced: %t", symptoms, got)
+		}
+	}
+}
+
+func TestFindingWithoutAFaultExplainsOnlyRunsWithTheSettingsThatItNeeds(t *testing.T) {
+	needed, needless := Setting{"a=1"}, Setting{"b=1"}
+	steps, _ := Shrink(Case{Settings: []Setting{needed, needless}}, func(c Case) (bool, error) {
+		return needed.IsIn(c.Settings), nil
+	})
+	known := Finding{Kind: "revision fell"}
+	known.Cause.setNeeds(steps[len(steps)-1])
+
+	for want, setting := range map[bool]Setting{true: needed, false: needless} {
+		if got := known.explains(Finding{Kind: known.Kind}, Case{Settings: []Setting{setting}}); got != want {
+			t.Errorf("%v: explained: %t", setting, got)
+		}
+	}
+}
+
 func writeEmptyEvents(dir string) error {
 	return errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, run.EventsFile), nil, 0o644))
 }

@@ -33,9 +33,9 @@ type Failure struct {
 const (
 	// noRecovery is the [Finding.Kind] of all failures in which the store did not recover.
 	noRecovery = "no recovery"
-	// maxReproductionDelay is how long the search may continue before it pauses to reproduce a pending failure.
-	// Only then can it steer away from that failure.
-	maxReproductionDelay = time.Minute
+	// minReproductionDelay is how long the search may continue before it pauses to reproduce a pending failure.
+	// Only then can it steer away from that failure. A pause leaves clusters idle, so later ones are rarer.
+	minReproductionDelay = time.Minute
 	// MaxDismissals is the number of failures with the same symptom that get a full attempt at reproduction without
 	// success. After that, a failure with this symptom gets a shorter attempt: one round of only the smaller half of
 	// its candidate cases.
@@ -111,8 +111,9 @@ func (f Failure) symptomKey() string {
 
 // mustPauseToReproduce reports whether the runs in progress should end so that a pending failure can be reproduced.
 func (l *Lab) mustPauseToReproduce(all *Findings) bool {
+	delay := max(minReproductionDelay, l.SearchTime()/3)
 	return slices.ContainsFunc(all.Pending, func(f Failure) bool {
-		return (!l.ContinueAfterFinding && !f.NotRecovered) || time.Since(f.seenAt) > maxReproductionDelay
+		return (!l.ContinueAfterFinding && !f.NotRecovered) || time.Since(f.seenAt) > delay
 	})
 }
 
@@ -162,6 +163,9 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	for i := range f.Cases { // The stored report omits Nodes and Load, so restore them.
 		f.Cases[i].Nodes = l.Like.Nodes
 		f.Cases[i].Load = l.Like.Load
+		if f.Cases[i].IsSingleNode {
+			f.Cases[i] = f.Cases[i].OnSingleNode()
+		}
 	}
 	resolve := func() { all.Pending = all.Pending[1:] }
 	if l.recordIfKnown(all, f) {

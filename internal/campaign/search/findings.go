@@ -99,7 +99,8 @@ type Finding struct {
 	// IsProof is set if the history of Run is not linearizable. That is a violation even if no other run repeats it.
 	IsProof bool `json:"proof,omitempty"`
 
-	Cause Cause `json:"cause,omitzero"`
+	IsLabelled bool  `json:"labelled,omitempty"` // see [Outcome.IsLabelled]
+	Cause      Cause `json:"cause,omitzero"`
 
 	Guarantee run.Breach `json:"guarantee,omitzero"` // whether the store documents what was violated
 	// Model is the result of repeating the case with the default power-loss model. It is nil unless the case uses the

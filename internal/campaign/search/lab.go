@@ -153,11 +153,11 @@ type RunResult struct {
 	MayHideStorm bool // see [run.Expectation.MayHideStorm]
 }
 
-// Finding is like [Outcome.Finding], and adds the timeline and the symptoms of the run.
+// Finding is like [Outcome.Finding], and adds the timeline and the main symptom of the run.
 func (r RunResult) Finding(dir string, searchTime time.Duration, plans int) Finding {
 	f := r.Outcome.Finding(dir, searchTime, plans)
 	f.Timeline = NewTimeline(r.Events, r.Outcome)
-	f.Cause.Symptoms = r.Symptoms
+	f.Cause.Symptoms = r.Symptoms[:min(1, len(r.Symptoms))]
 	return f
 }
 

@@ -74,8 +74,7 @@ func (s *shrinker) checkModel(ctx context.Context) (err error) {
 
 // addStrictModelNote records the shrinker's failure as a note with its scenario, or as a repeat of such a note.
 func (s *shrinker) addStrictModelNote(all *Findings) error {
-	if cause := all.causeOf(*s.finding, s.smallest); cause != nil {
-		cause.Repeats = append(cause.Repeats, s.finding.Run)
+	if all.addRepeat(*s.finding, s.smallest) {
 		return nil
 	}
 

@@ -30,9 +30,11 @@ type Outcome struct {
 	Broken Property
 	Stuck  bool   // whether the store or a node did not recover
 	Kind   string // short name of the violation
-	Why    string
-	Brief  string // a shorter form of Why; may be empty
-	At     int64  // when the violation was observed, in ns of run time
+	// IsLabelled is set if Kind is the label of an anomaly from a workload's own check.
+	IsLabelled bool
+	Why        string
+	Brief      string // a shorter form of Why; may be empty
+	At         int64  // when the violation was observed, in ns of run time
 
 	IsProof bool // see [Finding.IsProof]
 	Story   *run.Story
@@ -68,7 +70,7 @@ func (o Outcome) FailedToRecover() bool { return o.Stuck || o.Broken == Liveness
 // of plans so far.
 func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Finding {
 	return Finding{
-		Property: o.Broken, Kind: o.Kind, Why: o.Why, Brief: o.Brief, Run: dir, Guarantee: o.Guarantee,
+		Property: o.Broken, Kind: o.Kind, IsLabelled: o.IsLabelled, Why: o.Why, Brief: o.Brief, Run: dir, Guarantee: o.Guarantee,
 		After: int64(searchTime), Plans: plans,
 		IsProof: o.IsProof,
 		Story:   o.Story,
@@ -137,6 +139,7 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 		o.Why = check.Why
 		if len(check.Violations) > 0 {
 			o.Kind = check.Violations[0].Label
+			o.IsLabelled = true
 			o.At = firstViolationTime(res.Checks)
 		}
 	default:

@@ -100,17 +100,17 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 		{
 			name: "a check with conflicts after one that passed",
 			res:  ofChecks(passed, withConflicts),
-			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: 9},
+			want: Outcome{Broken: Safety, Kind: "lost message", IsLabelled: true, Why: violated.Why, At: 9},
 		},
 		{
 			name: "a check whose conflict has no time",
 			res:  ofChecks(untimed),
-			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: AtEnd},
+			want: Outcome{Broken: Safety, Kind: "lost message", IsLabelled: true, Why: violated.Why, At: AtEnd},
 		},
 		{
 			name: "another check shows the violation earlier",
 			res:  ofChecks(withConflicts, earlier),
-			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: 1},
+			want: Outcome{Broken: Safety, Kind: "lost message", IsLabelled: true, Why: violated.Why, At: 1},
 		},
 		{
 			name: "a check command fails",

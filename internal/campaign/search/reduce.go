@@ -237,8 +237,8 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.RunRound(ctx, r)
-				failed[i] = f.isReproducedBy(o.Outcome)
-				if failed[i] {
+				failed[i] = f.isReproducedBy(o)
+				if failed[i] && c.hasOnlyNeededSettings() {
 					symptoms[i] = o.Symptoms
 				}
 				if o.HasVerdict() && !o.Kept && !failed[i] {
@@ -265,11 +265,14 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 }
 
 // isReproducedBy reports whether a run with outcome o failed in the same way as the finding.
-func (f *Finding) isReproducedBy(o Outcome) bool {
+func (f *Finding) isReproducedBy(o RunResult) bool {
 	if f.Kind == noRecovery {
 		return o.FailedToRecover()
 	}
-	// Any safety violation counts, because one bug can cause many kinds of wrong reply.
+	// A workload's own labels tell bugs apart. In a key-value history, one bug can cause many kinds of wrong reply.
+	if f.IsLabelled {
+		return slices.Contains(o.Symptoms, symptomOfKind(f.Kind))
+	}
 	return o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety)
 }
 

@@ -158,6 +158,8 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 		smaller.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)
 		try(smaller)
 	}
+	c.needsAllSettings = failed == nil
+	steps[len(steps)-1] = c
 	for smaller := c; c.isResizable() && len(c.Nodes.Replicas()) > 3; {
 		smaller.Nodes = NumberedLayout(len(c.Nodes.Replicas()) - 2)
 		if !try(smaller) {

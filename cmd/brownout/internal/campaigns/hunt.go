@@ -123,11 +123,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	s.addKnownFindings(&h.Report.Findings)
 	if file == scenarios.Hunted {
-		h.VariedTargetKind = s.baseScenario.Target.Kind
-		if s.Like.Load.Keyed && !slices.ContainsFunc(opt.Overrides, overridesWorkloadOps) {
-			def, _ := target.Lookup(h.VariedTargetKind)
-			h.Workloads = def.Kind.Workloads
-		}
+		h.Variation = s.variation(opt)
 	}
 	h.Generator = s.newFaultGenerator(opt.Seed)
 	if !opt.noActions {
@@ -184,10 +180,24 @@ func writeHoldsAsJUnit(r searchReport, dir string) error {
 	return run.WriteFile(filepath.Join(dir, run.JUnitFile), xml.Bytes())
 }
 
-// overridesWorkloadOps reports whether a --set override determines the workload's operations.
-func overridesWorkloadOps(set string) bool {
-	return strings.HasPrefix(set, "workload.kind=") || strings.HasPrefix(set, "workload.mix") ||
-		strings.HasPrefix(set, "workload=")
+// variation returns what may differ between the clusters of a hunt without a scenario file: all that no flag has set.
+func (s *faultSearch) variation(opt searchOptions) hunt.Variation {
+	sets := func(prefixes ...string) bool {
+		return slices.ContainsFunc(opt.Overrides, func(override string) bool {
+			return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(override, prefix) })
+		})
+	}
+
+	v := hunt.Variation{
+		TargetKind: s.baseScenario.Target.Kind,
+		Features:   !sets("workload"),
+		Size:       !opt.NodesSet && !sets("target.nodes=", "target=") && s.Like.Nodes.Groups() == nil,
+	}
+	if s.Like.Load.Keyed && !sets("workload.kind=", "workload.mix", "workload=") {
+		def, _ := target.Lookup(v.TargetKind)
+		v.Workloads = def.Kind.Workloads
+	}
+	return v
 }
 
 // A searchTestbed executes the runs of "brownout hunt" or "brownout crashtest", based on a scenario file and the user's
