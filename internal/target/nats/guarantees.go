@@ -23,8 +23,8 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 	case strings.Contains(config[settingConf], settingSync):
 		g.Durability = kind.Undeclared("conf sets sync_interval, which determines NATS's durability guarantee")
 	case config[settingSync] != syncAlways:
-		g.Durability = kind.Promised("NATS guarantees linearizable writes, but without sync_interval: always "+
-			"it may lose acknowledged ones when even one node loses power", kind.PowerLossFaults...)
+		g.Durability = kind.Promised("NATS guarantees linearizable writes that last until a node loses power; "+
+			"to outlast that, they need sync_interval: always", kind.PowerLossFaults...)
 	}
 	g.Watch = new(g.Durability)
 	g.Queue = new(g.Durability)
