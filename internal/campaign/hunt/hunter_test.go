@@ -330,11 +330,11 @@ func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 		}), t.TempDir())
 		h.TimeLimit, h.ShrinkTimeout = time.Hour, 0
 		r, err := h.Run(t.Context())
-		if err != nil || len(r.Violations) != 1 || len(r.Unconfirmed) != 1 {
+		if err != nil || len(r.Violations) != 1 || len(r.Unconfirmed) != 0 {
 			t.Fatalf("%v: %d found, %d unconfirmed", err, len(r.Violations), len(r.Unconfirmed))
 		}
-		if repeats := r.Unconfirmed[0].Cause.Repeats; len(repeats) != search.MaxDismissals {
-			t.Errorf("the unconfirmed failure has the repeats %v", repeats)
+		if repeats := r.Violations[0].Cause.Repeats; len(repeats) != search.MaxDismissals+1 {
+			t.Errorf("the finding has the repeats %v", repeats)
 		}
 	})
 }

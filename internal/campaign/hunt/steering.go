@@ -42,13 +42,10 @@ func steerPlans(known *search.Findings, number int, plans []Plan) []Plan {
 // all.
 func steerSettings(known *search.Findings, number int, c search.Case) search.Case {
 	for _, cause := range causesToAvoid(known, number) {
-		lacks := func(s search.Setting) bool { return !s.IsIn(c.Settings) }
-		if cause.Needs != nil || len(cause.Settings) == 0 || slices.ContainsFunc(cause.Settings, lacks) {
-			continue
+		if cause.Needs == nil && len(cause.Settings) > 0 && c.HasSettings(cause.Settings) {
+			avoided := cause.Settings[number%len(cause.Settings)]
+			c.Settings = slices.DeleteFunc(slices.Clone(c.Settings), avoided.Equal)
 		}
-
-		avoided := cause.Settings[number%len(cause.Settings)]
-		c.Settings = slices.DeleteFunc(slices.Clone(c.Settings), func(s search.Setting) bool { return slices.Equal(s, avoided) })
 	}
 	return c
 }

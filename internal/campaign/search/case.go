@@ -19,10 +19,8 @@ import (
 // together.
 type Setting []string
 
-// IsIn reports whether a list has the setting.
-func (s Setting) IsIn(list []Setting) bool {
-	return slices.ContainsFunc(list, func(other Setting) bool { return slices.Equal(s, other) })
-}
+// Equal reports whether two settings have the same overrides.
+func (s Setting) Equal(other Setting) bool { return slices.Equal(s, other) }
 
 // A Case describes one run of a search: its faults, nodes, load and settings. These are the parts that shrinking can
 // reduce after a failure. The scenario supplies the rest.
@@ -56,6 +54,11 @@ const (
 
 // NumberedLayout returns the layout of a cluster without node groups, whose nodes are named n1 to nN.
 func NumberedLayout(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
+
+// HasSettings reports whether the case has all the given settings.
+func (c Case) HasSettings(settings []Setting) bool {
+	return !slices.ContainsFunc(settings, func(s Setting) bool { return !slices.ContainsFunc(c.Settings, s.Equal) })
+}
 
 // OnSingleNode returns the case with a cluster of one node.
 func (c Case) OnSingleNode() Case {

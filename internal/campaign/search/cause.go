@@ -106,14 +106,17 @@ func (f *Finding) symptoms() []string {
 
 // explains reports whether a failure repeats the finding. c is the failure's first suspect.
 func (f *Finding) explains(failure Finding, c Case) bool {
-	// Different calls can have different bugs of one kind. A finding that needs no fault explains them all.
-	isSameCall := f.Call == failure.Call || len(f.Faults) == 0
-	// A finding that needs the strict power-loss model differs from the same failure under the default model.
-	isPossible := !f.needsStrictModel() || c.usesStrictModel()
-	// A bug that needs no fault depends on the settings alone, so it cannot show without them.
-	lacks := func(s Setting) bool { return !s.IsIn(c.Settings) }
-	lacksSetting := len(f.Faults) == 0 && slices.ContainsFunc(f.Cause.Settings, lacks)
-	return slices.Contains(f.symptoms(), failure.symptoms()[0]) && isSameCall && isPossible && !lacksSetting
+	return slices.Contains(f.symptoms(), failure.symptoms()[0]) && f.isPossibleIn(c, failure.Call)
+}
+
+// isPossibleIn reports whether a case has what the finding needs. call is the call that the case disturbs.
+func (f *Finding) isPossibleIn(c Case, call string) bool {
+	if len(f.Faults) == 0 {
+		return c.HasSettings(f.Cause.Settings)
+	}
+
+	// Different calls can have different bugs of one kind. So can the two models of a power loss.
+	return len(c.Faults) > 0 && f.Call == call && (!f.needsStrictModel() || c.usesStrictModel())
 }
 
 func (c Case) usesStrictModel() bool { return slices.ContainsFunc(c.Faults, Fault.UsesStrictModel) }
@@ -153,6 +156,19 @@ func (f *Findings) addRepeat(failure Finding, c Case) bool {
 		cause.Repeats = append(cause.Repeats, failure.Run)
 	}
 	return cause != nil
+}
+
+// moveUnconfirmedTo counts the unconfirmed failures with a new finding's symptom as its repeats.
+func (f *Findings) moveUnconfirmedTo(confirmed *Finding) {
+	var others []Finding
+	for _, u := range f.Unconfirmed {
+		if u.symptoms()[0] == confirmed.symptoms()[0] && u.Call == confirmed.Call {
+			confirmed.Cause.Repeats = slices.Concat(confirmed.Cause.Repeats, []string{u.Run}, u.Cause.Repeats)
+		} else {
+			others = append(others, u)
+		}
+	}
+	f.Unconfirmed = others
 }
 
 // Causes returns the causes that the search knows, so that it can steer away from them.

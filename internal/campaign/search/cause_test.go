@@ -176,7 +176,7 @@ func TestLabelledAnomalyIsNotReproducedByAnotherOne(t *testing.T) {
 func TestFindingWithoutAFaultExplainsOnlyRunsWithTheSettingsThatItNeeds(t *testing.T) {
 	needed, needless := Setting{"a=1"}, Setting{"b=1"}
 	steps, _ := Shrink(Case{Settings: []Setting{needed, needless}}, func(c Case) (bool, error) {
-		return needed.IsIn(c.Settings), nil
+		return c.HasSettings([]Setting{needed}), nil
 	})
 	known := Finding{Kind: "revision fell"}
 	known.Cause.setNeeds(steps[len(steps)-1])
@@ -184,6 +184,15 @@ func TestFindingWithoutAFaultExplainsOnlyRunsWithTheSettingsThatItNeeds(t *testi
 	for want, setting := range map[bool]Setting{true: needed, false: needless} {
 		if got := known.explains(Finding{Kind: known.Kind}, Case{Settings: []Setting{setting}}); got != want {
 			t.Errorf("%v: explained: %t", setting, got)
+		}
+	}
+}
+
+func TestFindingThatNeedsAFaultDoesNotExplainAFailureBeforeAnyFault(t *testing.T) {
+	known := Finding{Kind: "revision fell", Faults: []string{strictPowerLoss.String()}}
+	for want, c := range map[bool]Case{true: {Faults: []Fault{strictPowerLoss}}, false: {}} {
+		if got := known.explains(Finding{Kind: known.Kind}, c); got != want {
+			t.Errorf("%v: explained: %t", c.Faults, got)
 		}
 	}
 }

@@ -211,6 +211,7 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		return l.AddFailedRecovery(all, st, r.smallest, findingSeed)
 	}
 	name := fmt.Sprint("found-", len(all.Violations)+1)
+	all.moveUnconfirmedTo(&f.Finding)
 	all.Violations = append(all.Violations, f.Finding)
 	r.finding = &all.Violations[len(all.Violations)-1]
 	if err := r.writeScenario(name); err != nil {
