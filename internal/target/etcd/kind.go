@@ -77,11 +77,11 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: optionCommitInterval, Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Hour),
-		Doc: "the longest time until a node commits the applied writes to its database. etcd's default is 100ms",
+		Default: "100ms", Doc: "the longest time until a node commits the applied writes to its database",
 	},
 	{
 		Name: optionCompactionBatch, Min: 1, Max: 1 << 30,
-		Doc: "the number of revisions that a compaction deletes in one step. etcd's default is 1000",
+		Default: "1000", Doc: "the number of revisions that a compaction deletes in one step",
 	},
 	{
 		Name: "quota", Type: kind.Bytes, Min: 1 << 16, Max: 1 << 40, Default: "2GiB",

@@ -164,10 +164,12 @@ func settingsFlags(config map[string]string) []string {
 		"--snapshot-count=" + config["snapshot_count"], "--quota-backend-bytes=" + config["quota"],
 	}
 
-	if config[optionCommitInterval] != "" {
+	// With their defaults, these two are left to the setting "flags".
+	defaults := withDefaults(nil)
+	if config[optionCommitInterval] != defaults[optionCommitInterval] {
 		flags = append(flags, "--backend-batch-interval="+settingInMilliseconds(config, optionCommitInterval)+"ms")
 	}
-	if limit := config[optionCompactionBatch]; limit != "" {
+	if limit := config[optionCompactionBatch]; limit != defaults[optionCompactionBatch] {
 		prefix := "--"
 		if isVersion35(config) {
 			prefix = "--experimental-"
