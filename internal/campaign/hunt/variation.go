@@ -12,6 +12,7 @@ import (
 
 // This file gives each cluster of a hunt another configuration, as in swarm testing (Groce et al., ISSTA 2012). A
 // cluster with few features reaches states that a mix of all never does, and is free of the bugs in the others.
+// The first cluster of each search has the full size and the default features, so that a short hunt misses none.
 
 // A Variation says what differs between the clusters of a hunt. The zero value keeps the scenario as it is.
 type Variation struct {
@@ -62,7 +63,10 @@ type optionalOp struct {
 // optionalOpsByWorkload lists the operations of each workload's mix. The rest are puts.
 var optionalOpsByWorkload = map[string][]optionalOp{
 	"": {
-		{"get", []int{10, 45, 45}}, {"cas", []int{0, 10}}, {"append", []int{0, 20, 20}}, {"delete", []int{0, 15}},
+		{"get", []int{10, 45, 45}},
+		{"cas", []int{0, 5, 10}},
+		{"append", []int{0, 20, 20}},
+		{"delete", []int{0, 15, 15}},
 	},
 	"watch": {
 		{"get", []int{5, 15}}, {"delete", []int{0, 25, 50}}, {"txn", []int{0, 15}}, {"compact", []int{0, 1, 4}},
@@ -76,7 +80,7 @@ func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []st
 
 	turns := h.Variation.workloadTurns()
 	like.Workload = turns[(h.Generator.Seed+uint64(number))%uint64(len(turns))]
-	if h.Variation.Features {
+	if h.Variation.Features && number > 0 {
 		like = h.withFeatures(like, number)
 	}
 	return steerSettings(&h.Report.Findings, number, like), unreachableStates
@@ -99,7 +103,7 @@ func (v Variation) workloadTurns() []string {
 // third of the CPU time, and no peer repairs what it has lost.
 func (h *Hunter) withSize(c search.Case, number int) search.Case {
 	r := seed.Stream(h.Generator.Seed, fmt.Sprintf("hunt %d size", number))
-	if h.Variation.Size && r.IntN(2) == 0 && h.isValidCase(c.OnSingleNode()) {
+	if h.Variation.Size && number > 0 && r.IntN(2) == 0 && h.isValidCase(c.OnSingleNode()) {
 		return c.OnSingleNode()
 	}
 	return c

@@ -78,6 +78,17 @@ func TestHuntWithoutVariationKeepsTheScenariosCase(t *testing.T) {
 	}
 }
 
+func TestFirstClusterHasAllNodesAndTheScenariosMix(t *testing.T) {
+	h := newVariedHunter("kvserver")
+	for seed := range uint64(8) {
+		h.Generator.Seed = seed
+		c := h.FirstCase()
+		if overrides := strings.Join(c.Set(nil), " "); c.IsSingleNode || strings.Contains(overrides, "workload.mix") {
+			t.Errorf("seed %d: %s", seed, overrides)
+		}
+	}
+}
+
 func TestCrashesAimAtTheFileOperationsOfAnAction(t *testing.T) {
 	events := []run.Event{
 		{T: 10, Type: run.ActionStarted, Fault: "a1"},
