@@ -219,7 +219,8 @@ func TestWatchedPortFollowsItsListeners(t *testing.T) {
 			t.Fatal(err)
 		}
 		listeners, _ := s.listeners()
-		if !isOpen() || !isOpen() || slices.ContainsFunc(listeners, func(c Conn) bool { return !s.exists(c) }) {
+		isListed := isOpen() // The next call looks up the socket that this one has found.
+		if !isListed || !isOpen() || slices.ContainsFunc(listeners, func(c Conn) bool { return !s.exists(c) }) {
 			t.Errorf("%s is not found", addr)
 		}
 
