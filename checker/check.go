@@ -105,8 +105,8 @@ type Result struct {
 	Why     string        // the reason for an Unknown verdict
 
 	Illegal int // the number of keys that are not linearizable; Conflicts describes up to Options.Keys of them
-	// Conflicts holds one conflict per key. Lost or wrong data comes before stale reads, and each group is in time
-	// order.
+	// Conflicts holds one conflict per key. Wrong replies come first, then lost data, then stale reads. Each group is in
+	// time order.
 	Conflicts []Conflict
 	Found     int // the number of distinct conflicts on all keys that are not linearizable
 

@@ -23,13 +23,17 @@ const (
 // LabelDiverged is for a read that missed a write, on a replica that still differs from the others at the end.
 const LabelDiverged = "diverged replica"
 
-// labelRank returns the sort key of a conflict's label: 0 if data is lost or wrong, and 1 if a read may only have been
-// stale.
+// labelRank returns the sort key of a conflict's label. A result lists only its first conflicts, so those that a weak
+// guarantee may permit come last: a loss, and then a read that may only have been stale.
 func labelRank(label string) int {
-	if label == labelStale || label == labelNonMonotonic {
-		return 1
+	switch label {
+	case "phantom value", "read from the future", "aborted write observed", "double apply", "reordered appends",
+		"cas ignored its expectation":
+		return 0
+	case labelStale, labelNonMonotonic:
+		return 2
 	}
-	return 0
+	return 1
 }
 
 // A stopPoint is the operation at which an [Online] checker stopped the run. Its key is "" if there is none.

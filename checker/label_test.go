@@ -86,8 +86,8 @@ func TestReadOfAnOldValueIsClassifiedAsStaleOrLost(t *testing.T) {
 	}
 }
 
-func TestStaleReadsSortAfterOtherViolations(t *testing.T) {
-	ranks := map[string]int{labelStale: 1, labelNonMonotonic: 1, labelLostWrite: 0, "phantom value": 0}
+func TestWrongRepliesSortBeforeLossesAndStaleReads(t *testing.T) {
+	ranks := map[string]int{labelStale: 2, labelNonMonotonic: 2, labelLostWrite: 1, "phantom value": 0}
 	for label, want := range ranks {
 		if got := labelRank(label); got != want {
 			t.Errorf("labelRank(%q) = %d, want %d", label, got, want)
