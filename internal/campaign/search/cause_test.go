@@ -137,6 +137,18 @@ func TestFailureThatNeedsStrictNamesNeitherEndsASearchNorFailsIt(t *testing.T) {
 	}
 }
 
+func TestNoteOnTheStrictModelDoesNotExplainALossThatTheDefaultModelShowsToo(t *testing.T) {
+	lost := violationOf("lost append")
+	onOneNode := Fault{Kind: "power.loss", Params: "on: n1, " + StrictModelParam}
+	underDefaultModel := WithDefaultPowerLossModel([]Fault{onOneNode})[0]
+	bugs := map[Fault]run.Result{strictPowerLoss: lost, onOneNode: lost, underDefaultModel: lost}
+
+	found := new(faultList).search(t, bugs, strictPowerLoss, onOneNode)
+	if verdict := found.VerdictOf(2, 2); verdict != run.Violation || len(found.Notes) != 1 {
+		t.Errorf("%s, with the notes %+v", verdict, found.Notes)
+	}
+}
+
 func TestKnownFindingIsListedButOnlyANewOneFailsTheSearch(t *testing.T) {
 	bugs := map[Fault]run.Result{kill: violationOf("stale read"), plainPowerLoss: crashWith("nil map")}
 	earlier := collecting().search(t, bugs, kill)

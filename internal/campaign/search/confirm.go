@@ -69,7 +69,13 @@ func (l *Lab) QueueFailure(all *Findings, f Failure) error {
 // recordIfKnown reports whether a confirmed failure explains f, so that f need not be reproduced. It counts f there. If
 // a busy host may have caused f, that is an inconclusive run instead.
 func (l *Lab) recordIfKnown(all *Findings, f Failure) bool {
-	cause := all.causeOf(f.Finding, f.firstSuspect())
+	suspect := f.firstSuspect()
+	// Only runs under the default model show that a failure needs the strict one. A crashtest makes them anyway.
+	if f.CrashPoint == "" && !l.CountsStrictNames {
+		suspect.Faults = WithDefaultPowerLossModel(suspect.Faults)
+	}
+
+	cause := all.causeOf(f.Finding, suspect)
 	switch {
 	case cause == nil:
 		return false
