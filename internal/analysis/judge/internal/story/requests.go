@@ -196,9 +196,27 @@ func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 
 	if lastMiss != nil {
 		s.addRead(lastMiss, run.StillMissesWrite)
-	} else if overwrittenAt < math.MaxInt64 && read.Phase != history.Final {
+	} else if read.Phase != history.Final && hasEffectiveWriteSince(overwrittenAt, ofKey) {
 		s.notes = append(s.notes, "The key was overwritten, so no later read shows whether the write came back.")
 	}
+}
+
+// hasEffectiveWriteSince reports whether a write that was sent at or after a time is known to have taken effect. One
+// with an unknown outcome is only if a read has returned it.
+func hasEffectiveWriteSince(since int64, ofKey []history.Op) bool {
+	return slices.ContainsFunc(ofKey, func(write history.Op) bool {
+		if write.Call < since || !mayReplaceValue(&write) {
+			return false
+		}
+
+		returnsIt := func(read history.Op) bool { return isAnsweredRead(&read) && read.Returns(&write) }
+		return write.Outcome == history.OK || slices.ContainsFunc(ofKey, returnsIt)
+	})
+}
+
+func mayReplaceValue(o *history.Op) bool {
+	isRefused := o.Outcome == history.Fail || (o.Kind == history.CAS && !o.Swapped)
+	return o.Kind != history.Get && o.Kind != history.Append && !isRefused
 }
 
 // firstOverwrite returns the earliest time at which another operation may have replaced a write that a read has missed,
@@ -206,10 +224,8 @@ func (s *subject) addOtherReads(read, write *history.Op, ofKey []history.Op) {
 func firstOverwrite(read, write *history.Op, ofKey []history.Op) int64 {
 	first := int64(math.MaxInt64)
 	for _, o := range ofKey {
-		isRefused := o.Outcome == history.Fail || (o.Kind == history.CAS && !o.Swapped)
-		replaces := o.Kind != history.Get && o.Kind != history.Append && !isRefused
 		isMissedToo := o.Outcome == history.OK && o.Return < read.Call
-		if replaces && o.Call > write.Call && !isMissedToo {
+		if mayReplaceValue(&o) && o.Call > write.Call && !isMissedToo {
 			first = min(first, o.Call)
 		}
 	}

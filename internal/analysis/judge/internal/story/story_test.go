@@ -81,6 +81,17 @@ var storyCases = []struct {
 		The key was overwritten, so no later read shows whether the write came back.`,
 	},
 	{
+		"a write with an unknown outcome that nobody has read is no overwrite",
+		func(r *testRun) {
+			r.put(1100, "n1", "v1")
+			r.get(2000, "n1", "")
+			r.put(2500, "n1", "v2").Outcome = history.Unknown
+		},
+		`✗ 1.100s n1 put "v1" → ok after 10ms (leader in term 1)
+		✗ 2.000s n1 get → no value, out of date (leader in term 1)
+		n1 led from the write to the read that missed it, without an outage or a restart.`,
+	},
+	{
 		"a partition that begins during a request, or had no effect, cuts off no node",
 		func(r *testRun) {
 			r.isolate(1095, 1500, "n1")
