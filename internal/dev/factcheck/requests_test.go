@@ -48,7 +48,11 @@ var rowRules = []rule{
 	}),
 	clause(`The key was overwritten, so no later read shows whether the write came back`, func(s *scope) bool {
 		write := s.missedWrite()
-		overwrites := func(o *op) bool { return o.isAcknowledged() && o.Kind != "append" && o.Call > write.Call }
+		overwrites := func(o *op) bool {
+			wasRead := slices.ContainsFunc(s.opsOfKey[s.key], func(read *op) bool { return read.isRead() && read.returns(o) })
+			tookEffect := o.isAcknowledged() || (!o.isRead() && wasRead)
+			return tookEffect && o.Kind != "append" && o.Call > write.Call
+		}
 		return slices.ContainsFunc(s.opsOfKey[s.key], overwrites) && s.isLost(write)
 	}),
 }
@@ -67,7 +71,10 @@ var sentenceRules = []rule{
 	clause(`to a read sent at {time}`, func(s *scope, at figure) bool { return at.is(s.op.Call) }),
 
 	clause(`{op} and {op} both took effect on the same version, {value}(?: of operation {n})?`, (*scope).shareVersion),
-	clause(`{op}(?: of {value})?`, func(s *scope, o *op, v value) bool {
+	// The two engines of the checker verify this claim against each other. The operations that follow are verified here.
+	clause(`starting from (?:absent|"[^"]*"), no order of these operations explains their results`, nil),
+	clause(`and \d+ more$`, nil),
+	clause(`{op}(?: (?:of )?{value})?`, func(s *scope, o *op, v value) bool {
 		s.op = o
 		return v == "" || v.is(o.Value)
 	}),
