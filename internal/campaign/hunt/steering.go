@@ -38,13 +38,17 @@ func steerPlans(known *search.Findings, number int, plans []Plan) []Plan {
 	return plans
 }
 
-// steerSettings returns the case without one of the settings of each known failure that needs no fault, if it has them
-// all.
+// steerSettings changes a case that has all the settings of a known failure that needs no fault. It removes so many of
+// them that another failure with the same symptom counts as new. Successive runs begin with each of them in turn.
 func steerSettings(known *search.Findings, number int, c search.Case) search.Case {
 	for _, cause := range causesToAvoid(known, number) {
-		if cause.Needs == nil && len(cause.Settings) > 0 && c.HasSettings(cause.Settings) {
-			avoided := cause.Settings[number%len(cause.Settings)]
-			c.Settings = slices.DeleteFunc(slices.Clone(c.Settings), avoided.Equal)
+		needed := cause.Settings
+		if cause.Needs != nil || len(needed) == 0 || c.CountSettings(needed) < len(needed) {
+			continue
+		}
+
+		for i := number; cause.IsSuspectedIn(c); i++ {
+			c = c.WithoutSetting(needed[i%len(needed)])
 		}
 	}
 	return c

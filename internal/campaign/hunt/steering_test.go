@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -28,17 +29,22 @@ func TestMostRunsLeaveOutWhatAKnownFailureNeeds(t *testing.T) {
 	}
 }
 
-func TestMostRunsLeaveOutASettingThatFailsWithoutAFault(t *testing.T) {
-	loud, other := search.Setting{"workload.progress=1s"}, search.Setting{"workload.value=1KiB"}
-	known := &search.Findings{Violations: []search.Finding{{Cause: search.Cause{Settings: []search.Setting{loud}}}}}
+func TestMostRunsLeaveOutSoManySettingsOfAFailureThatAnotherOneCountsAsNew(t *testing.T) {
+	loud := search.Cause{Settings: []search.Setting{{"a=1"}, {"b=1"}, {"c=1"}}}
+	known := &search.Findings{Violations: []search.Finding{{Cause: loud}}}
+	all := search.Case{Settings: append([]search.Setting{{"other=1"}}, loud.Settings...)}
 
-	var kept []int
+	var kept []string
 	for number := range runsPerUnsteeredRun {
-		c := steerSettings(known, number, search.Case{Settings: []search.Setting{loud, other}})
-		kept = append(kept, len(c.Settings))
+		kept = append(kept, fmt.Sprint(steerSettings(known, number, all).Settings))
 	}
-	if want := []int{1, 1, 1, 2}; !slices.Equal(kept, want) {
-		t.Errorf("the runs have %v settings, want %v", kept, want)
+	want := []string{"[[other=1] [c=1]]", "[[other=1] [a=1]]", "[[other=1] [b=1]]", fmt.Sprint(all.Settings)}
+	if !slices.Equal(kept, want) {
+		t.Errorf("the runs have the settings %v, want %v", kept, want)
+	}
+
+	if quiet := all.WithoutSetting(loud.Settings[0]); len(steerSettings(known, 0, quiet).Settings) != 3 {
+		t.Error("a run that cannot show the failure has lost a setting")
 	}
 }
 

@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +13,7 @@ import (
 
 // This file gives each cluster of a hunt another configuration, as in swarm testing (Groce et al., ISSTA 2012). A
 // cluster with few features reaches states that a mix of all never does, and is free of the bugs in the others.
-// The first cluster of each search has the full size and the default features, so that a short hunt misses none.
+// The first cluster of each search has the full size and the usual features, so that a short hunt misses none.
 
 // A Variation says what differs between the clusters of a hunt. The zero value keeps the scenario as it is.
 type Variation struct {
@@ -22,8 +23,16 @@ type Variation struct {
 	Size       bool     // whether some clusters have a single node
 }
 
-// A feature lists equally likely choices. Each has fields of the workload, separated by spaces. "" keeps the default.
+// A feature lists equally likely choices, the usual one first. Each has fields of the workload, separated by spaces,
+// or is "" for none.
 type feature []string
+
+// A workloadSwarm says how one kind of workload varies. Each feature switches one thing on, always with the same
+// values. The settings of a shrunk case then name what its failure needs, in terms that other runs share.
+type workloadSwarm struct {
+	base     string // the fields that switch all features off
+	features []feature
+}
 
 const largeValues = "value=20KiB compression=100x"
 
@@ -37,40 +46,35 @@ var (
 // maxRateOfLargeValues keeps a cluster's disks from becoming the only thing that it tests.
 const maxRateOfLargeValues = 100
 
-// featuresByWorkload lists what varies in each kind of workload, apart from its mix. "" is the key-value workload.
-// Each choice switches something on, so that the settings of a shrunk case name what its failure needs.
-var featuresByWorkload = map[string][]feature{
-	"": {keyFeature, valueFeature},
-	"watch": {
-		keyFeature, valueFeature,
-		{"progress=0s resuming_watchers=0 past_watchers=0 future_watchers=0 slow_watchers=0"},
-		{"", "", "progress=200ms"},
-		{"", "resuming_watchers=1"},
-		{"", "past_watchers=2 reopen=150ms"},
-		{"", "future_watchers=1", "future_watchers=3 distance=10000"},
-		{"", "slow_watchers=2 stall=5s"},
-		{"", "", "txn_read_back=20"},
-	},
-	"lease": {{"", "hold=1h"}, {"", "holders=24 keys.count=12"}},
-}
-
-// An optionalOp is an operation that a cluster's mix may have, with equally likely percentages.
-type optionalOp struct {
-	name     string
-	percents []int
-}
-
-// optionalOpsByWorkload lists the operations of each workload's mix. The rest are puts.
-var optionalOpsByWorkload = map[string][]optionalOp{
+// swarmsByWorkload has the key-value workload under "". A feature comes after those that it depends on.
+var swarmsByWorkload = map[string]workloadSwarm{
 	"": {
-		{"get", []int{10, 45, 45}},
-		{"cas", []int{0, 5, 10}},
-		{"append", []int{0, 20, 20}},
-		{"delete", []int{0, 15, 15}},
+		base: "mix={} mix.get=10%",
+		features: []feature{
+			keyFeature, valueFeature,
+			{"mix.get=45%", "mix.get=45%", ""},
+			{"mix.cas=5%", "mix.cas=5%", ""},
+			{"mix.append=20%", "mix.append=20%", ""},
+			{"mix.delete=15%", "mix.delete=15%", ""},
+		},
 	},
 	"watch": {
-		{"get", []int{5, 15}}, {"delete", []int{0, 25, 50}}, {"txn", []int{0, 15}}, {"compact", []int{0, 1, 4}},
+		base: "mix.get=10% progress=0s resuming_watchers=0 past_watchers=0 future_watchers=0 slow_watchers=0",
+		features: []feature{
+			keyFeature, valueFeature,
+			{"mix.delete=35%", "mix.delete=35%", ""},
+			{"mix.compact=3%", "mix.compact=3%", ""},
+			{"mix.txn=15%", ""},
+			{"", "", "txn_read_back=20"},
+			{"progress=200ms", "", ""},
+			{"resuming_watchers=1", ""},
+			{"past_watchers=2 reopen=150ms", ""},
+			{"future_watchers=2", ""},
+			{"", "distance=10000"},
+			{"slow_watchers=2 stall=5s", ""},
+		},
 	},
+	"lease": {features: []feature{{"", "hold=1h"}, {"", "holders=24 keys.count=12"}}},
 }
 
 // caseOfRun returns the settings and the workload of the run with the given number; see [SettingsForRun].
@@ -79,8 +83,10 @@ func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []st
 	like.Settings, unreachableStates = SettingsForRun(h.Variation.TargetKind, number)
 
 	turns := h.Variation.workloadTurns()
-	like.Workload = turns[(h.Generator.Seed+uint64(number))%uint64(len(turns))]
-	if h.Variation.Features && number > 0 {
+	// Each round begins one turn later, so that a workload does not keep meeting the same settings of the store.
+	turn := h.Generator.Seed + uint64(number+number/len(turns))
+	like.Workload = turns[turn%uint64(len(turns))]
+	if isScenarioAsItIs := number == 0 && like.Workload == ""; h.Variation.Features && !isScenarioAsItIs {
 		like = h.withFeatures(like, number)
 	}
 	return steerSettings(&h.Report.Findings, number, like), unreachableStates
@@ -88,11 +94,11 @@ func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []st
 
 // workloadTurns returns the cycle of workloads. One with many features has more combinations, so it gets more turns.
 func (v Variation) workloadTurns() []string {
-	const featuresPerTurn = 2
+	const featuresPerTurn = 3
 
 	turns := append([]string{""}, v.Workloads...)
 	for _, workload := range v.Workloads {
-		for range len(featuresByWorkload[workload]) / featuresPerTurn {
+		for range (len(swarmsByWorkload[workload].features) + featuresPerTurn - 1) / featuresPerTurn {
 			turns = append(turns, workload)
 		}
 	}
@@ -109,52 +115,36 @@ func (h *Hunter) withSize(c search.Case, number int) search.Case {
 	return c
 }
 
-// withFeatures returns the case with a random rate, features and mix. It leaves out what the target lacks.
+// withFeatures returns the case with a random rate and features, or with the usual ones for the first run. It leaves
+// out what the target lacks.
 func (h *Hunter) withFeatures(c search.Case, number int) search.Case {
-	r := sampler{seed.Stream(h.Generator.Seed, fmt.Sprintf("hunt %d features", number))}
-	if rate := rates[r.IntN(len(rates))]; rate > 0 {
-		c.Rate = rate
+	draw := seed.Stream(h.Generator.Seed, fmt.Sprintf("hunt %d features", number)).IntN
+	if number == 0 {
+		draw = func(int) int { return 0 }
 	}
-	for _, choices := range featuresByWorkload[c.Workload] {
-		choice := choices[r.IntN(len(choices))]
-		c = h.withWorkloadFields(c, strings.Fields(choice))
+
+	swarm := swarmsByWorkload[c.Workload]
+	c.Base = workloadOverrides(swarm.base)
+	c.Rate = cmp.Or(rates[draw(len(rates))], c.Rate)
+	for _, choices := range swarm.features {
+		choice := choices[draw(len(choices))]
+		varied := c
+		varied.Settings = append(slices.Clip(c.Settings), workloadOverrides(choice))
 		if choice == largeValues {
-			c.Rate = min(c.Rate, maxRateOfLargeValues)
+			varied.Rate = min(c.Rate, maxRateOfLargeValues)
+		}
+		if choice != "" && h.isValidCase(varied) {
+			c = varied
 		}
 	}
-	return h.withWorkloadFields(c, r.drawMix(optionalOpsByWorkload[c.Workload]))
+	return c
 }
 
-// drawMix returns the field for a random mix, or nil without any operation to choose from.
-func (s sampler) drawMix(ops []optionalOp) []string {
-	if ops == nil {
-		return nil
+func workloadOverrides(fields string) (overrides []string) {
+	for field := range strings.FieldsSeq(fields) {
+		overrides = append(overrides, "workload."+field)
 	}
-
-	var shares []string
-	puts := 100
-	for _, op := range ops {
-		if percent := op.percents[s.IntN(len(op.percents))]; percent > 0 {
-			shares = append(shares, fmt.Sprintf("%s: %d%%", op.name, percent))
-			puts -= percent
-		}
-	}
-	return []string{fmt.Sprintf("mix={put: %d%%, %s}", puts, strings.Join(shares, ", "))}
-}
-
-// withWorkloadFields returns the case with one more setting, unless that is empty or invalid.
-func (h *Hunter) withWorkloadFields(c search.Case, fields []string) search.Case {
-	var setting search.Setting
-	for _, field := range fields {
-		setting = append(setting, "workload."+field)
-	}
-
-	varied := c
-	varied.Settings = append(slices.Clip(c.Settings), setting)
-	if setting == nil || !h.isValidCase(varied) {
-		return c
-	}
-	return varied
+	return overrides
 }
 
 func (h *Hunter) isValidCase(c search.Case) bool {

@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"testing"
@@ -63,6 +64,24 @@ func TestVariedRunsAreValidAndHaveEachFeatureOnAndOff(t *testing.T) {
 			if count == 0 || count == runs {
 				t.Errorf("%s: %d of %d runs have %q", kind, count, runs, feature)
 			}
+		}
+	}
+}
+
+func TestEachSettingOfAVariedRunCanBeRemovedAndIsThenOff(t *testing.T) {
+	h := newVariedHunter("etcd")
+	for number := 1; number < 20; number++ {
+		c, _ := h.caseOfRun(number)
+		c.Before = warmupTime
+		for _, s := range slices.Backward(c.Settings) {
+			if c = c.WithoutSetting(s); !h.isValidCase(c) {
+				t.Fatalf("run %d is invalid without %v: %v", number, s, c.Set(nil))
+			}
+		}
+
+		source, _ := h.Testbed.Source(c)
+		if hasMix := c.Workload == "" || c.Workload == "watch"; hasMix && !bytes.Contains(source, []byte("put: 90%")) {
+			t.Errorf("run %d keeps more than gets and puts:\n%s", number, source)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,6 +26,7 @@ func (s Setting) Equal(other Setting) bool { return slices.Equal(s, other) }
 // A Case describes one run of a search: its faults, nodes, load and settings. These are the parts that shrinking can
 // reduce after a failure. The scenario supplies the rest.
 type Case struct {
+	Base     []string      `json:"base,omitempty"` // overrides that Settings add to, and that shrinking keeps
 	Settings []Setting     `json:"settings,omitempty"`
 	Workload string        `json:"workload,omitempty"` // value of workload.kind; "" keeps the scenario's workload
 	Nodes    plan.Layout   `json:"-"`
@@ -55,9 +57,20 @@ const (
 // NumberedLayout returns the layout of a cluster without node groups, whose nodes are named n1 to nN.
 func NumberedLayout(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
 
-// HasSettings reports whether the case has all the given settings.
-func (c Case) HasSettings(settings []Setting) bool {
-	return !slices.ContainsFunc(settings, func(s Setting) bool { return !slices.ContainsFunc(c.Settings, s.Equal) })
+// CountSettings returns how many of the given settings the case has.
+func (c Case) CountSettings(settings []Setting) (count int) {
+	for _, s := range settings {
+		if slices.ContainsFunc(c.Settings, s.Equal) {
+			count++
+		}
+	}
+	return count
+}
+
+// WithoutSetting returns the case without the given setting.
+func (c Case) WithoutSetting(s Setting) Case {
+	c.Settings = slices.DeleteFunc(slices.Clone(c.Settings), s.Equal)
+	return c
 }
 
 // OnSingleNode returns the case with a cluster of one node.
@@ -142,9 +155,11 @@ func (c Case) Set(userOverrides []string) []string {
 	if c.Workload != "" {
 		out = append(out, "workload.kind="+c.Workload, "workload.mix={}")
 	}
+	out = append(out, c.Base...)
 	for _, s := range c.Settings {
 		out = append(out, s...)
 	}
+	out = withPutsAsRestOfMix(out)
 	out = append(out, userOverrides...)
 	if c.isResizable() {
 		out = append(out, fmt.Sprintf("target.nodes=%d", len(c.Nodes.Replicas())))
@@ -157,6 +172,28 @@ func (c Case) Set(userOverrides []string) []string {
 	}
 	expectations := append(slices.Clip(c.expectations()), string(expect.WithinGuarantees))
 	return append(out, "timeline="+c.Timeline(), "expect=["+strings.Join(expectations, ", ")+"]")
+}
+
+// withPutsAsRestOfMix completes overrides that set single shares of the mix, so that each can be removed by itself.
+func withPutsAsRestOfMix(overrides []string) []string {
+	const mixPrefix = "workload.mix."
+
+	percentByOp := map[string]int{}
+	for _, override := range overrides {
+		if share, isShare := strings.CutPrefix(override, mixPrefix); isShare {
+			op, percent, _ := strings.Cut(strings.TrimSuffix(share, "%"), "=")
+			percentByOp[op], _ = strconv.Atoi(percent) // Loading the scenario rejects a share that is no number.
+		}
+	}
+	if len(percentByOp) == 0 {
+		return overrides
+	}
+
+	rest := 100
+	for _, percent := range percentByOp {
+		rest -= percent
+	}
+	return append(overrides, fmt.Sprintf("%sput=%d%%", mixPrefix, rest))
 }
 
 // startsWithWipe reports whether the case begins by emptying the disks. No write may be acknowledged before they are

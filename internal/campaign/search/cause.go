@@ -44,8 +44,8 @@ func symptomOfKind(kind string) string { return cmp.Or(symptomsByKind[kind], kin
 // variablePart matches a word with a digit, such as a time, an index, an address or the name of a node.
 var variablePart = regexp.MustCompile(`[\w.:+-]*\d[\w.:+-]*`)
 
-// symptomsOf returns the symptoms of a failed run, beginning with that of its outcome.
-func symptomsOf(o Outcome, res run.Result) []string {
+// SymptomsOf returns the symptoms of a failed run, beginning with that of its outcome.
+func SymptomsOf(o Outcome, res run.Result) []string {
 	main := symptomOfKind(o.Kind)
 	if o.Stuck {
 		main = noRecovery
@@ -96,6 +96,12 @@ func (c *Cause) setNeeds(smallest Case) {
 	}
 }
 
+// IsSuspectedIn reports whether a case has at least half of the settings that the cause needs. It need not have all,
+// because another setting or a fault can often stand in for one, as an operator's compaction does for the load's.
+func (c Cause) IsSuspectedIn(other Case) bool {
+	return 2*other.CountSettings(c.Settings) >= len(c.Settings)
+}
+
 // symptoms returns the symptoms of a finding. An older report has only the kind.
 func (f *Finding) symptoms() []string {
 	if f.Cause.Symptoms == nil {
@@ -112,7 +118,7 @@ func (f *Finding) explains(failure Finding, c Case) bool {
 // isPossibleIn reports whether a case has what the finding needs. call is the call that the case disturbs.
 func (f *Finding) isPossibleIn(c Case, call string) bool {
 	if len(f.Faults) == 0 {
-		return c.HasSettings(f.Cause.Settings)
+		return f.Cause.IsSuspectedIn(c)
 	}
 
 	// Different calls can have different bugs of one kind. So can the two models of a power loss.

@@ -179,23 +179,23 @@ func TestConfirmingTakesNoTimeFromASearchThatCollects(t *testing.T) {
 func TestLabelledAnomalyIsNotReproducedByAnotherOne(t *testing.T) {
 	f := Finding{Property: Safety, Kind: "missing event", IsLabelled: true}
 	for want, symptoms := range map[bool][]string{true: {"early progress", "missing event"}, false: {"early progress"}} {
-		if got := f.isReproducedBy(RunResult{Broken: Safety, Symptoms: symptoms}); got != want {
+		if got := f.IsReproducedBy(RunResult{Broken: Safety, Symptoms: symptoms}); got != want {
 			t.Errorf("%v: reproduced: %t", symptoms, got)
 		}
 	}
 }
 
-func TestFindingWithoutAFaultExplainsOnlyRunsWithTheSettingsThatItNeeds(t *testing.T) {
-	needed, needless := Setting{"a=1"}, Setting{"b=1"}
-	steps, _ := Shrink(Case{Settings: []Setting{needed, needless}}, func(c Case) (bool, error) {
-		return c.HasSettings([]Setting{needed}), nil
+func TestFindingWithoutAFaultExplainsTheRunsWithHalfOfTheSettingsThatItNeeds(t *testing.T) {
+	a, b, c, needless := Setting{"a=1"}, Setting{"b=1"}, Setting{"c=1"}, Setting{"d=1"}
+	steps, _ := Shrink(Case{Settings: []Setting{a, needless, b, c}}, func(smaller Case) (bool, error) {
+		return smaller.CountSettings([]Setting{a, b, c}) == 3, nil
 	})
 	known := Finding{Kind: "revision fell"}
 	known.Cause.setNeeds(steps[len(steps)-1])
 
-	for want, setting := range map[bool]Setting{true: needed, false: needless} {
-		if got := known.explains(Finding{Kind: known.Kind}, Case{Settings: []Setting{setting}}); got != want {
-			t.Errorf("%v: explained: %t", setting, got)
+	for want, settings := range map[bool][]Setting{true: {a, c}, false: {a, needless}} {
+		if got := known.explains(Finding{Kind: known.Kind}, Case{Settings: settings}); got != want {
+			t.Errorf("%v: explained: %t", settings, got)
 		}
 	}
 }

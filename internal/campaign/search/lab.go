@@ -188,7 +188,7 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 		MayHideStorm: slices.ContainsFunc(res.Expectations, func(e run.Expectation) bool { return e.MayHideStorm }),
 	}
 	if outcome.HasVerdict() && !outcome.Kept {
-		out.Symptoms = symptomsOf(outcome, res)
+		out.Symptoms = SymptomsOf(outcome, res)
 	}
 	out.Failovers = res.Failovers
 	out.RareWork = res.RareWork

@@ -237,7 +237,7 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.RunRound(ctx, r)
-				failed[i] = f.isReproducedBy(o)
+				failed[i] = f.IsReproducedBy(o)
 				if failed[i] && c.hasOnlyNeededSettings() {
 					symptoms[i] = o.Symptoms
 				}
@@ -264,8 +264,8 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 	return failed, nil
 }
 
-// isReproducedBy reports whether a run with outcome o failed in the same way as the finding.
-func (f *Finding) isReproducedBy(o RunResult) bool {
+// IsReproducedBy reports whether a run with outcome o failed in the same way as the finding.
+func (f *Finding) IsReproducedBy(o RunResult) bool {
 	if f.Kind == noRecovery {
 		return o.FailedToRecover()
 	}

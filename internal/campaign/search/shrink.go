@@ -142,6 +142,12 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	for n := max(len(c.Faults)/2, 1); n > 0; n /= 2 {
 		remove(n)
 	}
+	// The needed settings tell this failure from others, so find them before the time runs out.
+	for _, s := range slices.Backward(c.Settings) {
+		try(c.WithoutSetting(s))
+	}
+	c.needsAllSettings = failed == nil
+	steps[len(steps)-1] = c
 	remove(1) // Try again, because an earlier removal may have been rejected wrongly.
 	for i := range c.Faults {
 		for _, simpler := range FaultSimplifications {
@@ -153,13 +159,6 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 			}
 		}
 	}
-	for i := len(c.Settings) - 1; i >= 0; i-- {
-		smaller := c
-		smaller.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)
-		try(smaller)
-	}
-	c.needsAllSettings = failed == nil
-	steps[len(steps)-1] = c
 	for smaller := c; c.isResizable() && len(c.Nodes.Replicas()) > 3; {
 		smaller.Nodes = NumberedLayout(len(c.Nodes.Replicas()) - 2)
 		if !try(smaller) {
