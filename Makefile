@@ -17,7 +17,7 @@ SHELL       := .ci/with-go
 help clean demo: SHELL := /bin/sh
 help clean demo: .SHELLFLAGS := -c
 
-.PHONY: help build dev install package demo test test-live accuracy record test-stores test-examples unit race vmtest arm64test bench bench-kv bugs raftbugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
+.PHONY: help build dev install package demo test test-live accuracy record test-stores test-examples unit race vmtest arm64test bench bench-kv bugs raftbugs releasedbugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):[^#]*## /\1\t/' | expand -t 15
@@ -86,6 +86,9 @@ bugs: ## the full versions of sampled tests: every broken store, every planted b
 
 raftbugs: build ## how many planted Raft bugs a default hunt finds; RAFTBUGS="-mode minute -set all" selects (root, 20 min)
 	@$(GO) run ./internal/dev/raftbugs -brownout $(BIN) $(RAFTBUGS)
+
+releasedbugs: build ## which known bugs of etcd and NATS a default hunt finds; RELEASEDBUGS="-releases etcd@3.5.2 -- --for 10m" selects (root, hours)
+	@$(GO) run ./internal/dev/releasedbugs -brownout $(BIN) $(RELEASEDBUGS)
 
 blindtest: dev ## accuracy of the diagnosis on CASES (72) random faults and CAUSES (20) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 50 min)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))

@@ -64,6 +64,17 @@ func (f *Findings) Resume() {
 	}
 }
 
+// Confirmed returns the violations, and then the failures to recover that an ordinary run has reproduced.
+func (f Findings) Confirmed() []Finding {
+	all := slices.Clone(f.Violations)
+	for _, r := range f.FailedRecoveries {
+		if r.Reproduced {
+			all = append(all, r.asFinding())
+		}
+	}
+	return all
+}
+
 // UnconfirmedOrPending returns the failures that no ordinary run has confirmed.
 func (f Findings) UnconfirmedOrPending() []Finding {
 	all := slices.Clone(f.Unconfirmed)

@@ -19,12 +19,7 @@ type Note struct {
 
 // AddKnown adds the confirmed failures of an earlier search as notes, with those that were known to that search.
 func (f *Findings) AddKnown(earlier Findings) {
-	known := slices.Clone(earlier.Violations)
-	for _, r := range earlier.FailedRecoveries {
-		if r.Reproduced {
-			known = append(known, r.asFinding())
-		}
-	}
+	known := earlier.Confirmed()
 	for _, n := range earlier.Notes {
 		if n.IsKnown {
 			known = append(known, n.Finding)
