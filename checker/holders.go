@@ -262,7 +262,7 @@ func (s *Survey) nameConflicts(conflicts []Conflict) {
 
 // nameConflict sets the label of a conflict about a missed write. later is nil unless c identifies that write.
 func (d *durabilityCheck) nameConflict(c *Conflict, later *laterReads) {
-	if !d.hasDurabilityReads || (labelRank(c.Label) == 0 && !namesLoss(c.Label)) {
+	if missedAWrite := namesStaleRead(c.Label) || namesLoss(c.Label); !d.hasDurabilityReads || !missedAWrite {
 		return
 	}
 

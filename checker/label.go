@@ -2,6 +2,7 @@ package checker
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"brownout/internal/history"
@@ -40,6 +41,8 @@ func labelRank(label string) int {
 type stopPoint struct {
 	op  int64
 	key string
+	// allowsStaleReads puts the conflicts that a stale read explains last, so that they hide no other.
+	allowsStaleReads bool
 }
 
 // StopAt makes the conflict of the given operation the first one, so that the result is about the violation that
@@ -50,6 +53,8 @@ func (s *Survey) StopAt(op int64) { s.stop.op = op }
 func (p stopPoint) compare(a, b Conflict) int {
 	rank := func(c Conflict) int {
 		switch {
+		case p.allowsStaleReads && isExplainedByStaleRead(c):
+			return math.MaxInt
 		case p.key == "" || c.Key != p.key:
 			return labelRank(c.Label)
 		case slices.Contains(c.Ops, p.op):
@@ -60,6 +65,8 @@ func (p stopPoint) compare(a, b Conflict) int {
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.At, b.At), cmp.Compare(a.Key, b.Key),
 		cmp.Compare(len(a.Ops), len(b.Ops)))
 }
+
+func namesStaleRead(label string) bool { return label == labelStale || label == labelNonMonotonic }
 
 func namesLoss(label string) bool { return label == labelLostWrite || label == labelLostAppend }
 

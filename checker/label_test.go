@@ -1,6 +1,10 @@
 package checker
 
-import "testing"
+import (
+	"testing"
+
+	"brownout/internal/history"
+)
 
 // The label depends on what happened to the newer write afterwards. In each history, operation 1 writes a version,
 // operation 2 replaces it, and operation 3 observes the old version.
@@ -91,6 +95,31 @@ func TestWrongRepliesSortBeforeLossesAndStaleReads(t *testing.T) {
 	for label, want := range ranks {
 		if got := labelRank(label); got != want {
 			t.Errorf("labelRank(%q) = %d, want %d", label, got, want)
+		}
+	}
+}
+
+func TestConflictsThatAllowedStaleReadsExplainHideNoLostUpdate(t *testing.T) {
+	h := newTestHistory().
+		put("x", 0, 1).onKeyNamed("k1").get("-", 2, 3).onKeyNamed("k1").inFinalPhase().
+		put("a", 10, 11).cas("a", "b", "a", 12, 15).cas("a", "c", "a", 13, 16)
+	k := newKeyValueWithOps(t, h)
+	k.AllowStaleReads()
+
+	found, err := k.Findings(t.Context(), Options{Keys: 1})
+	if err != nil || found[0].Verdict != Illegal || found[0].Conflicts[0].Label != "lost update" {
+		t.Errorf("got %+v, %v; want the lost update", found[0], err)
+	}
+}
+
+func TestOnlyAConflictAboutAMissedWriteIsRenamedAfterACrash(t *testing.T) {
+	write := newTestHistory().put("a", 0, 1).ops[0]
+	d := durabilityCheck{hasDurabilityReads: true, lostAfterCrash: map[int64]bool{write.ID: true}}
+
+	for _, label := range []string{"lost update", "diverging appends", "phantom value"} {
+		c := Conflict{Label: label, Core: []history.Op{write}}
+		if d.nameConflict(&c, nil); c.Label != label {
+			t.Errorf("%s became %s", label, c.Label)
 		}
 	}
 }

@@ -63,6 +63,7 @@ func (s *Survey) Close() { s.store.Close() }
 
 // Check decides whether the history is linearizable, like the function [Check]. No operation may be added afterwards.
 func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
+	s.stop.allowsStaleReads = s.durability.staleReadsAllowed
 	opt.stop = s.stop
 	if s.mayBeInvalid {
 		ops := s.store.All()
