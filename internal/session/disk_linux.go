@@ -47,9 +47,10 @@ func (s *session) diskConfig() cluster.Disk {
 }
 
 func (s *session) needsSlowFS(p *plan.Plan) bool {
-	// A user may add any fault to a cluster that is kept running, and all runs of a search share one kind of disk.
-	hasUnknownFaults := s.Keep != nil || s.Lean
-	if hasUnknownFaults || expect.UsesSource(p, run.DiskSource) {
+	hasUnknownFaults := s.Keep != nil // A user may add any fault to a cluster that is kept running.
+	// Unlike a seccomp filter that delays fsyncs, slowfs can keep them from the host's disk.
+	isCheaper := s.Lean && p.HurtsDisks()
+	if hasUnknownFaults || isCheaper || expect.UsesSource(p, run.DiskSource) {
 		return true
 	}
 

@@ -27,7 +27,7 @@ func TestNodesGetThePlainDiskUnlessTheRunNeedsMore(t *testing.T) {
 
 	for _, tt := range []struct {
 		name, fault, compared, expect, disk, log string
-		isProgram, isKept, wantPlain             bool
+		isProgram, isKept, isLean, wantPlain     bool
 	}{
 		{name: "a CPU fault", fault: "cpu.quota", wantPlain: true},
 		{name: "a GC pause", fault: "gc.pause", wantPlain: true},
@@ -42,6 +42,8 @@ func TestNodesGetThePlainDiskUnlessTheRunNeedsMore(t *testing.T) {
 		{name: "an expectation on a program's fsyncs", expect: onFsyncs, isProgram: true},
 		{name: "an expectation on a slowfs metric", expect: "max(disk.waiting) < 1"},
 		{name: "a cluster that is kept running", isKept: true},
+		{name: "a search without a fault on the disk", fault: "net.delay", isLean: true, wantPlain: true},
+		{name: "a search with an fsync delay", fault: "disk.delay", isLean: true, wantPlain: lacksFUSE},
 		{name: "slowfs is chosen", disk: plan.DiskSlowFS},
 		{name: "plain is chosen", disk: plan.DiskPlain, isKept: true, wantPlain: true},
 	} {
@@ -52,6 +54,7 @@ func TestNodesGetThePlainDiskUnlessTheRunNeedsMore(t *testing.T) {
 			ComparedFaults: []plan.Fault{{Kind: tt.compared, Params: plan.Params{"op": "fsync"}}},
 			Expect:         []plan.Expectation{{Text: tt.expect}},
 		}
+		s.Lean = tt.isLean
 		if tt.isProgram {
 			s.config.Groups[0].Target = plainTarget{}
 		}

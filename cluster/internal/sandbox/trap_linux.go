@@ -31,6 +31,8 @@ type syscallTrap struct {
 	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
 	servesSyncfs bool                          // syncfs(2) and sync(2) go to the disk server instead of the kernel
 	servesFsync  bool                          // likewise fsync(2) and fdatasync(2); see [faultfs.Server.Fsync]
+	// skipsFsync is set if fsyncs do nothing. The disk then has no faults, so no power loss can show that.
+	skipsFsync bool
 	// seesFlaggedSyncs is set if the filter intercepts [seccomp.FlaggedSyncCalls].
 	seesFlaggedSyncs bool
 	// installErr is the reason why the seccomp filter could not be installed. It is set only if there are no classes.
@@ -46,7 +48,9 @@ func newSyscallTrap(s *Spec, disk *diskServer) *syscallTrap {
 		servesSyncfs: onSlowFS || s.UseLoopDevice, servesFsync: s.ServesFsync,
 		opBySyscall: map[int]faultfs.Op{},
 	}
-	if len(classes) == 0 && !t.servesSyncfs {
+	interceptsCalls := len(classes) > 0 || t.servesSyncfs
+	t.skipsFsync = s.SkipHostSync && !interceptsCalls
+	if !interceptsCalls && !t.skipsFsync {
 		return nil
 	}
 	if !onSlowFS {
@@ -114,6 +118,11 @@ func (t *syscallTrap) setRules(r faultfs.Rules) error {
 // install installs the seccomp filter on this thread and its future children, and serves their intercepted calls until
 // all of them have exited.
 func (t *syscallTrap) install() error {
+	if t.skipsFsync {
+		_ = seccomp.Skip(seccomp.FsyncCalls) // Without the filter, the node is only slower.
+		return nil
+	}
+
 	nrs := slices.Sorted(maps.Keys(t.opBySyscall))
 	if t.seesFlaggedSyncs {
 		nrs = append(nrs, seccomp.FlaggedSyncCalls...)

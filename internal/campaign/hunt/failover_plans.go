@@ -115,6 +115,9 @@ func (d *Generator) newFailoverPlanner() *failoverPlanner {
 
 // draw returns the plans of a run. They depend only on the seed and the arguments.
 func (p failoverPlanner) draw(run, count int, outageLength time.Duration) (plans []Plan) {
+	if plain := p.withoutDiskFaults().newFailoverPlanner(); plain != nil && !hasDiskFaults(run) {
+		p = *plain
+	}
 	p.sampler = sampler{seed.Stream(p.Seed, fmt.Sprint("hunt failovers ", run))}
 	p.outageLength = outageLength
 	p.openings = run

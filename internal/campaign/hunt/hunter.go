@@ -80,6 +80,8 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 	generator := h.Generator
 	if like.IsSingleNode {
 		generator = generator.forSingleNode()
+	} else if len(generator.replicas) > 1 && !hasDiskFaults(number) {
+		generator = generator.withoutDiskFaults()
 	}
 
 	count := plansPerRun
@@ -176,7 +178,7 @@ func (h *Hunter) newJob(s Session) *search.Job {
 	r := h.Round(s.Case, h.Generator.Seed, h.Campaign.Shard.GlobalIndex(h.runsStarted))
 	h.runsStarted++
 	runs := h.runsStarted
-	r.FileOps = h.Generator.useTriggers
+	r.FileOps = h.Generator.useTriggers && slices.ContainsFunc(s.Faults, needsSlowFS)
 	r.Trials = s.Trials(s.planStarts)
 	begun := h.limitTrials(s, r.Trials)
 	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {

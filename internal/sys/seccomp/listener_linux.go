@@ -21,6 +21,7 @@ const (
 	flagWaitKillable     = 1 << 5 // only fatal signals interrupt a waiting call; requires Linux 5.19
 	retUserNotif         = 0x7fc00000
 	retAllow             = 0x7fff0000
+	retErrno             = 0x00050000 // plus the error number, which may be 0
 	notifRecv            = 0xc0502100
 	notifSend            = 0xc0182101
 	notifIDValid         = 0x40082102
@@ -118,8 +119,7 @@ func probeListener() error {
 // that it starts. The thread must have no_new_privs set. It should exit soon, because its own calls are intercepted
 // too.
 func Install(calls []int) (*Listener, error) {
-	prog := buildFilter(calls)
-	f := unix.SockFprog{Len: uint16(len(prog)), Filter: &prog[0]}
+	f := buildFilter(calls, retUserNotif)
 	fd, err := seccomp(setModeFilter, flagNewListener|flagWaitKillable, unsafe.Pointer(&f))
 	interruptible := errors.Is(err, unix.EINVAL)
 	if interruptible {
@@ -138,8 +138,17 @@ func Install(calls []int) (*Listener, error) {
 // IsInterruptible reports whether any signal interrupts a call that the listener has received, as before Linux 5.19.
 func (l *Listener) IsInterruptible() bool { return l.interruptible }
 
-// buildFilter returns a BPF program that sends the given system calls to the listener and allows all others.
-func buildFilter(calls []int) []unix.SockFilter {
+// Skip is like [Install], but the given system calls do nothing and return 0. That needs no listener.
+func Skip(calls []int) error {
+	f := buildFilter(calls, retErrno)
+	if _, err := seccomp(setModeFilter, 0, unsafe.Pointer(&f)); err != nil {
+		return fmt.Errorf("install seccomp filter: %w", err)
+	}
+	return nil
+}
+
+// buildFilter returns a BPF program that takes an action on the given system calls, and allows all others.
+func buildFilter(calls []int, action uint32) unix.SockFprog {
 	const load, jumpEq, ret = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_RET | unix.BPF_K
 	p := []unix.SockFilter{
 		{Code: load, K: archOffset},
@@ -150,7 +159,8 @@ func buildFilter(calls []int) []unix.SockFilter {
 	for i, nr := range calls {
 		p = append(p, unix.SockFilter{Code: jumpEq, K: uint32(nr), Jt: uint8(len(calls) - i)})
 	}
-	return append(p, unix.SockFilter{Code: ret, K: retAllow}, unix.SockFilter{Code: ret, K: retUserNotif})
+	p = append(p, unix.SockFilter{Code: ret, K: retAllow}, unix.SockFilter{Code: ret, K: action})
+	return unix.SockFprog{Len: uint16(len(p)), Filter: &p[0]}
 }
 
 // Serve passes every intercepted call to f, until no filtered thread is left or the listener is closed while idle. f

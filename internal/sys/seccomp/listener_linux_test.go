@@ -23,6 +23,23 @@ func TestProbeReportsUnsupportedIfASeccompListenerExists(t *testing.T) {
 	}
 }
 
+func TestSkippedCallSucceedsWithoutAnEffect(t *testing.T) {
+	needs.Supported(t, Probe())
+	const noFile = -1
+
+	var skipped, other error
+	onDisposableThread(func() {
+		if err := errors.Join(unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), Skip(FsyncCalls)); err != nil {
+			t.Error(err)
+		}
+		skipped = unix.Fdatasync(noFile)
+		other = unix.Ftruncate(noFile, 0)
+	})
+	if skipped != nil || !errors.Is(other, unix.EBADF) {
+		t.Errorf("fdatasync: %v; ftruncate: %v", skipped, other)
+	}
+}
+
 // runWithFilter runs f on a thread whose filter intercepts calls, and passes each intercepted call to decide.
 func runWithFilter(t testing.TB, calls []int, decide func(*Listener, Call), f func()) {
 	t.Helper()

@@ -1,0 +1,45 @@
+package hunt
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/campaign/search"
+)
+
+func TestMostClustersOfALongHuntNeedNoSlowFS(t *testing.T) {
+	const runs = 40
+	h := newVariedHunter("etcd")
+	h.Variation = Variation{}
+	planner := h.Generator.newFailoverPlanner()
+
+	for name, faultsOfRun := range map[string]func(int) []search.Fault{
+		"random plans": func(number int) []search.Fault {
+			return h.generateSession(number, time.Hour, Coverage{}).Faults
+		},
+		"failover plans": func(number int) []search.Fault {
+			return NewSession(h.Like, planner.draw(number, 2, time.Second)).Faults
+		},
+	} {
+		plain := 0
+		for number := range runs {
+			if !slices.ContainsFunc(faultsOfRun(number), needsSlowFS) {
+				plain++
+			}
+		}
+		if plain <= runs/2 || plain > runs*3/4 {
+			t.Errorf("%s: %d of %d runs need no slowfs", name, plain, runs)
+		}
+	}
+}
+
+func TestHuntWithOnlyDiskFaultsHasThemInEveryCluster(t *testing.T) {
+	d := NewGenerator(1, threeNodes, needsSlowFS)
+	if len(d.withoutDiskFaults().Draw(numOpeningRuns+1, 3, Coverage{})) != 3 {
+		t.Error("a run has no random plans")
+	}
+	if plans := d.newFailoverPlanner().draw(numOpeningRuns+1, 1, time.Second); len(leaderOutagesOf(plans[0])) < 2 {
+		t.Errorf("a failover plan has no outages: %v", plans)
+	}
+}
