@@ -89,6 +89,7 @@ func (h *Hunter) caseOfRun(number int) (like search.Case, unreachableStates []st
 	if isScenarioAsItIs := number == 0 && like.Workload == ""; h.Variation.Features && !isScenarioAsItIs {
 		like = h.withFeatures(like, number)
 	}
+	like.CanUseSingleNode = h.Variation.Size && h.isValidCase(like.OnSingleNode())
 	return steerSettings(&h.Report.Findings, number, like), unreachableStates
 }
 
@@ -109,7 +110,7 @@ func (v Variation) workloadTurns() []string {
 // third of the CPU time, and no peer repairs what it has lost.
 func (h *Hunter) withSize(c search.Case, number int) search.Case {
 	r := seed.Stream(h.Generator.Seed, fmt.Sprintf("hunt %d size", number))
-	if h.Variation.Size && number > 0 && r.IntN(2) == 0 && h.isValidCase(c.OnSingleNode()) {
+	if c.CanUseSingleNode && number > 0 && r.IntN(2) == 0 {
 		return c.OnSingleNode()
 	}
 	return c

@@ -42,6 +42,8 @@ type Case struct {
 	UsersRecover time.Duration `json:"users_recover_ns,omitempty"`
 	// IsSingleNode is set if the case has one node, whatever the scenario's number; see [Case.OnSingleNode].
 	IsSingleNode bool `json:"single_node,omitempty"`
+	// CanUseSingleNode is set if the store works on one node, and the user has not chosen a number.
+	CanUseSingleNode bool `json:"can_use_single_node,omitempty"`
 	// ToleratesFollowerLoss is the timeline's key of that name.
 	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
 
