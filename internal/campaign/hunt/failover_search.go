@@ -149,9 +149,9 @@ func (f *failoverSearch) session(number int, outageLength time.Duration) Session
 	if f.isInDoubt() {
 		count = 1
 	}
-	plans := steerPlans(&f.Report.Findings, number, f.planner.draw(number, count, outageLength))
 
 	like := f.baseCase(number, outageLength)
+	plans := steerPlans(&f.Report.Findings, number, like, f.planner.draw(number, count, outageLength))
 	if hasLightLoad := number%3 == 1; hasLightLoad {
 		like.Rate = lightRate(like.Rate)
 	}

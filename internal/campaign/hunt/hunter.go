@@ -93,7 +93,7 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 	if number%runsPerEarlyPowerLoss == 0 {
 		plans = generator.withEarlyPowerLoss(plans)
 	}
-	plans = h.limitStrictModel(steerPlans(&h.Report.Findings, number, plans))
+	plans = h.limitStrictModel(steerPlans(&h.Report.Findings, number, like, plans))
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1

@@ -22,13 +22,16 @@ func causesToAvoid(known *search.Findings, number int) []search.Cause {
 
 // steerPlans returns a run's plans without those that have one of the faults or actions that a known failure needs.
 // Successive runs leave out each of them in turn. It keeps the plans if none would remain.
-func steerPlans(known *search.Findings, number int, plans []Plan) []Plan {
+func steerPlans(known *search.Findings, number int, like search.Case, plans []Plan) []Plan {
 	for _, cause := range causesToAvoid(known, number) {
 		if cause.Needs == nil {
 			continue
 		}
 
 		isAvoided := func(f search.Fault) bool { return f.Kind == cause.Needs[number%len(cause.Needs)] }
+		if cause.NeedsCrashOfSingleNode() { // What follows any crash there would count as that failure.
+			isAvoided = func(f search.Fault) bool { return like.IsSingleNode && f.RestartsNode() }
+		}
 		hasAvoided := func(p Plan) bool { return slices.ContainsFunc(p.Faults, isAvoided) }
 		rest := slices.DeleteFunc(slices.Clone(plans), hasAvoided)
 		if len(rest) > 0 {

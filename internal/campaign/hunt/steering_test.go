@@ -18,14 +18,29 @@ func TestMostRunsLeaveOutWhatAKnownFailureNeeds(t *testing.T) {
 
 	var plans []int
 	for number := range runsPerUnsteeredRun {
-		plans = append(plans, len(steerPlans(known, number, []Plan{crash, pause})))
+		plans = append(plans, len(steerPlans(known, number, search.Case{}, []Plan{crash, pause})))
 	}
 	if want := []int{1, 1, 1, 2}; !slices.Equal(plans, want) {
 		t.Errorf("the runs have %v plans, want %v", plans, want)
 	}
 
-	if len(steerPlans(known, 0, []Plan{crash})) != 1 {
+	if len(steerPlans(known, 0, search.Case{}, []Plan{crash})) != 1 {
 		t.Error("a run has lost all its plans")
+	}
+}
+
+func TestFailureAfterACrashOfASingleNodeKeepsAllCrashesFromSingleNodesOnly(t *testing.T) {
+	cause := search.Cause{Needs: []string{"power.loss"}, IsSingleNode: true}
+	known := &search.Findings{Violations: []search.Finding{{Cause: cause}}}
+	var plans []Plan
+	for _, kind := range []string{"power.loss", "process.kill", "process.pause"} {
+		plans = append(plans, Plan{Faults: []search.Fault{{Kind: kind}}})
+	}
+
+	for isSingleNode, want := range map[bool]int{true: 1, false: 3} {
+		if got := steerPlans(known, 0, search.Case{IsSingleNode: isSingleNode}, plans); len(got) != want {
+			t.Errorf("single node: %t; got %v, want %d plans", isSingleNode, got, want)
+		}
 	}
 }
 

@@ -47,7 +47,7 @@ type Case struct {
 	// ToleratesFollowerLoss is the timeline's key of that name.
 	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
 
-	needsAllSettings bool // whether shrinking has tried the case without each of its settings
+	neededSettings []Setting // those without which shrinking has seen the case pass
 }
 
 // The expectations of a key-value workload.

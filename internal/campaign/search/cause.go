@@ -17,8 +17,10 @@ type Cause struct {
 	Symptoms []string `json:"symptoms,omitempty"`
 	// Needs lists the kinds of fault and action in the smallest failing case.
 	Needs []string `json:"needs,omitempty"`
-	// Settings lists the settings without which that case no longer failed. It is nil unless shrinking has tried that.
+	// Settings lists the settings without which that case no longer failed. It lacks any that shrinking has not tried.
 	Settings []Setting `json:"settings,omitempty"`
+	// IsSingleNode is [Case.IsSingleNode] of that case.
+	IsSingleNode bool `json:"single_node,omitempty"`
 	// Repeats lists the directories of the later runs that failed in the same way.
 	Repeats []string `json:"repeats,omitempty"`
 }
@@ -81,15 +83,12 @@ func appendNew(list []string, more ...string) []string {
 	return list
 }
 
-func (c Case) hasOnlyNeededSettings() bool { return c.needsAllSettings || len(c.Settings) == 0 }
+func (c Case) hasOnlyNeededSettings() bool { return len(c.neededSettings) == len(c.Settings) }
 
 // setNeeds records what the smallest failing case has.
 func (c *Cause) setNeeds(smallest Case) {
-	c.Settings = nil
-	if smallest.hasOnlyNeededSettings() {
-		c.Settings = smallest.Settings
-	}
-
+	c.Settings = smallest.neededSettings
+	c.IsSingleNode = smallest.IsSingleNode
 	c.Needs = nil
 	for _, f := range smallest.Faults {
 		c.Needs = appendNew(c.Needs, f.Kind)
@@ -112,13 +111,55 @@ func (f *Finding) symptoms() []string {
 
 // explains reports whether a failure repeats the finding. c is the failure's first suspect.
 func (f *Finding) explains(failure Finding, c Case) bool {
-	return slices.Contains(f.symptoms(), failure.symptoms()[0]) && f.isPossibleIn(c, failure.Call)
+	// A crash that damages the data can make any check fail, so the circumstances say more than the symptom.
+	areBothWrongData := f.Property == Safety && failure.Property == Safety
+	isAlike := slices.Contains(f.symptoms(), failure.symptoms()[0]) || (areBothWrongData && f.Cause.hasCrashOf(c))
+	return isAlike && f.isPossibleIn(c, failure.Call)
+}
+
+// NeedsCrashOfSingleNode reports whether the cause needs a crash and no action, and is known only on a single node.
+func (c Cause) NeedsCrashOfSingleNode() bool {
+	return c.IsSingleNode && c.needsCrash() && c.neededActions() == nil
+}
+
+func (c Cause) needsCrash() bool {
+	return slices.ContainsFunc(c.Needs, func(kind string) bool { return Fault{Kind: kind}.RestartsNode() })
+}
+
+// neededActions leaves out the actions that restart a node, since any crash can stand in for them.
+func (c Cause) neededActions() (kinds []string) {
+	for _, kind := range c.Needs {
+		if f := (Fault{Kind: kind}); f.IsAction() && !f.RestartsNode() {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}
+
+// hasCrashOf reports whether the cause needs a crash in particular circumstances, and the case has such a crash. Those
+// are a cluster that a hunt has reduced to one node, or an operator action.
+func (c Cause) hasCrashOf(other Case) bool {
+	isMissing := func(kind string) bool {
+		return !slices.ContainsFunc(other.Faults, func(f Fault) bool { return f.Kind == kind })
+	}
+
+	switch actions := c.neededActions(); {
+	case !c.needsCrash(), !slices.ContainsFunc(other.Faults, Fault.RestartsNode):
+		return false
+	case actions != nil:
+		return !slices.ContainsFunc(actions, isMissing)
+	}
+	return c.IsSingleNode && other.IsSingleNode
 }
 
 // isPossibleIn reports whether a case has what the finding needs. call is the call that the case disturbs.
 func (f *Finding) isPossibleIn(c Case, call string) bool {
 	if len(f.Faults) == 0 {
 		return f.Cause.IsSuspectedIn(c)
+	}
+
+	if f.Property == Safety && f.Cause.NeedsCrashOfSingleNode() && !c.IsSingleNode { // Peers may repair that damage.
+		return false
 	}
 
 	// Different calls can have different bugs of one kind. So can the two models of a power loss.

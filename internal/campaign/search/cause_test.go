@@ -200,6 +200,60 @@ func TestFindingWithoutAFaultExplainsTheRunsWithHalfOfTheSettingsThatItNeeds(t *
 	}
 }
 
+func TestShrinkingThatRunsOutOfTimeKeepsTheSettingsThatItFoundToBeNeeded(t *testing.T) {
+	untried, needed := Setting{"a=1"}, Setting{"b=1"}
+	steps, _ := Shrink(Case{Settings: []Setting{untried, needed}}, func(smaller Case) (bool, error) {
+		if smaller.CountSettings([]Setting{untried}) == 0 {
+			return false, errStepTimeout
+		}
+		return false, nil
+	})
+
+	var cause Cause
+	if cause.setNeeds(steps[len(steps)-1]); !slices.EqualFunc(cause.Settings, []Setting{needed}, Setting.Equal) {
+		t.Errorf("needs %v, want %v", cause.Settings, needed)
+	}
+}
+
+func TestFailureWithoutAFaultIsShrunkToOneNodeOnlyIfTheCaseAllowsThat(t *testing.T) {
+	for _, allowed := range []bool{false, true} {
+		c := Case{Nodes: NumberedLayout(3), CanUseSingleNode: allowed, Faults: []Fault{kill}}
+		steps, _ := Shrink(c, func(Case) (bool, error) { return true, nil })
+		if got := steps[len(steps)-1]; got.IsSingleNode != allowed || len(got.Faults) > 0 {
+			t.Errorf("allowed: %t; got %v", allowed, got.Set(nil))
+		}
+	}
+}
+
+func TestWrongDataAfterTheSameKindOfCrashIsOneCauseWhateverItsSymptom(t *testing.T) {
+	defragment, pause := Fault{Kind: "store.defragment"}, Fault{Kind: "process.pause"}
+	onOne := func(faults ...Fault) Case { return Case{Faults: faults}.OnSingleNode() }
+	onThree := func(faults ...Fault) Case { return Case{Faults: faults} }
+	const same, other = "lost commit", "lease came back"
+
+	for name, tt := range map[string]struct {
+		first, second Case
+		symptom       string
+		want          bool
+	}{
+		"another crash of a single node": {onOne(plainPowerLoss), onOne(kill), other, true},
+		"a single node without a crash":  {onOne(plainPowerLoss), onOne(pause), other, false},
+		"a crash of a node with peers":   {onOne(plainPowerLoss), onThree(kill), same, false},
+		"a crash in the same action":     {onOne(kill, defragment), onThree(plainPowerLoss, defragment), other, true},
+		"a crash outside that action":    {onOne(kill, defragment), onOne(kill), other, false},
+		"any crash in the user's store":  {onThree(kill), onThree(kill), other, false},
+	} {
+		known := Finding{Property: Safety, Kind: same, Faults: []string{"any"}}
+		known.Cause.setNeeds(tt.first)
+		if got := known.explains(Finding{Property: Safety, Kind: tt.symptom}, tt.second); got != tt.want {
+			t.Errorf("%s: explained: %t", name, got)
+		}
+		if known.explains(Finding{Property: Uptime, Kind: "node ended"}, tt.second) {
+			t.Errorf("%s: wrong data explains a node's exit", name)
+		}
+	}
+}
+
 func TestFindingThatNeedsAFaultDoesNotExplainAFailureBeforeAnyFault(t *testing.T) {
 	known := Finding{Kind: "revision fell", Faults: []string{strictPowerLoss.String()}}
 	for want, c := range map[bool]Case{true: {Faults: []Fault{strictPowerLoss}}, false: {}} {

@@ -147,10 +147,11 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	}
 	// The needed settings tell this failure from others, so find them before the time runs out.
 	for _, s := range slices.Backward(c.Settings) {
-		try(c.WithoutSetting(s))
+		if !try(c.WithoutSetting(s)) && failed == nil {
+			c.neededSettings = append([]Setting{s}, c.neededSettings...)
+			steps[len(steps)-1] = c
+		}
 	}
-	c.needsAllSettings = failed == nil
-	steps[len(steps)-1] = c
 	remove(1) // Try again, because an earlier removal may have been rejected wrongly.
 	for i := range c.Faults {
 		for _, simpler := range FaultSimplifications {
@@ -188,6 +189,7 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 func ConfirmShrunkCase(cases []Case, tries int, fails FailFunc) (c Case, r FailureRate, err error) {
 	for i := len(cases) - 1; ; i /= 2 {
 		c = cases[i]
+		c.neededSettings = cases[len(cases)-1].neededSettings // A wrong acceptance puts no rejection in doubt.
 		if r, err = MeasureFailureRate(c, tries, fails); r.Hits > 0 || err != nil || i == 0 {
 			return c, r, err
 		}
