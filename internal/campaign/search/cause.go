@@ -15,7 +15,7 @@ type Cause struct {
 	// Symptoms holds the main symptom of the failed run first. The others occurred in its reproductions, once
 	// those had no settings left that may have caused another bug.
 	Symptoms []string `json:"symptoms,omitempty"`
-	// Needs lists the kinds of fault and action in the smallest failing case.
+	// Needs lists the kinds of fault and action in the smallest failing case, or else in the first suspect.
 	Needs []string `json:"needs,omitempty"`
 	// Settings lists the settings without which that case no longer failed. It lacks any that shrinking has not tried.
 	Settings []Setting `json:"settings,omitempty"`
@@ -95,6 +95,15 @@ func (c *Cause) setNeeds(smallest Case) {
 	}
 }
 
+// outline returns a case with the size and the kinds of fault that setNeeds has recorded.
+func (c Cause) outline() Case {
+	outline := Case{IsSingleNode: c.IsSingleNode}
+	for _, kind := range c.Needs {
+		outline.Faults = append(outline.Faults, Fault{Kind: kind})
+	}
+	return outline
+}
+
 // IsSuspectedIn reports whether a case has at least half of the settings that the cause needs. It need not have all,
 // because another setting or a fault can often stand in for one, as an operator's compaction does for the load's.
 func (c Cause) IsSuspectedIn(other Case) bool {
@@ -111,45 +120,8 @@ func (f *Finding) symptoms() []string {
 
 // explains reports whether a failure repeats the finding. c is the failure's first suspect.
 func (f *Finding) explains(failure Finding, c Case) bool {
-	// A crash that damages the data can make any check fail, so the circumstances say more than the symptom.
-	areBothWrongData := f.Property == Safety && failure.Property == Safety
-	isAlike := slices.Contains(f.symptoms(), failure.symptoms()[0]) || (areBothWrongData && f.Cause.hasCrashOf(c))
+	isAlike := slices.Contains(f.symptoms(), failure.symptoms()[0]) || f.sharesCrashWith(failure, c)
 	return isAlike && f.isPossibleIn(c, failure.Call)
-}
-
-// NeedsCrashOfSingleNode reports whether the cause needs a crash and no action, and is known only on a single node.
-func (c Cause) NeedsCrashOfSingleNode() bool {
-	return c.IsSingleNode && c.needsCrash() && c.neededActions() == nil
-}
-
-func (c Cause) needsCrash() bool {
-	return slices.ContainsFunc(c.Needs, func(kind string) bool { return Fault{Kind: kind}.RestartsNode() })
-}
-
-// neededActions leaves out the actions that restart a node, since any crash can stand in for them.
-func (c Cause) neededActions() (kinds []string) {
-	for _, kind := range c.Needs {
-		if f := (Fault{Kind: kind}); f.IsAction() && !f.RestartsNode() {
-			kinds = append(kinds, kind)
-		}
-	}
-	return kinds
-}
-
-// hasCrashOf reports whether the cause needs a crash in particular circumstances, and the case has such a crash. Those
-// are a cluster that a hunt has reduced to one node, or an operator action.
-func (c Cause) hasCrashOf(other Case) bool {
-	isMissing := func(kind string) bool {
-		return !slices.ContainsFunc(other.Faults, func(f Fault) bool { return f.Kind == kind })
-	}
-
-	switch actions := c.neededActions(); {
-	case !c.needsCrash(), !slices.ContainsFunc(other.Faults, Fault.RestartsNode):
-		return false
-	case actions != nil:
-		return !slices.ContainsFunc(actions, isMissing)
-	}
-	return c.IsSingleNode && other.IsSingleNode
 }
 
 // isPossibleIn reports whether a case has what the finding needs. call is the call that the case disturbs.
@@ -205,11 +177,12 @@ func (f *Findings) addRepeat(failure Finding, c Case) bool {
 	return cause != nil
 }
 
-// moveUnconfirmedTo counts the unconfirmed failures with a new finding's symptom as its repeats.
+// moveUnconfirmedTo counts the unconfirmed failures with a new finding's symptom or crash as its repeats.
 func (f *Findings) moveUnconfirmedTo(confirmed *Finding) {
 	var others []Finding
 	for _, u := range f.Unconfirmed {
-		if u.symptoms()[0] == confirmed.symptoms()[0] && u.Call == confirmed.Call {
+		isAlike := u.symptoms()[0] == confirmed.symptoms()[0] || confirmed.sharesCrashWith(u, u.Cause.outline())
+		if isAlike && u.Call == confirmed.Call {
 			confirmed.Cause.Repeats = slices.Concat(confirmed.Cause.Repeats, []string{u.Run}, u.Cause.Repeats)
 		} else {
 			others = append(others, u)

@@ -254,6 +254,22 @@ func TestWrongDataAfterTheSameKindOfCrashIsOneCauseWhateverItsSymptom(t *testing
 	}
 }
 
+func TestSuspectedFailureAfterTheSameKindOfCrashCountsUnderALaterFinding(t *testing.T) {
+	failureOn := func(kind string, c Case) Finding {
+		f := Finding{Property: Safety, Kind: kind, Run: kind}
+		f.Cause.setNeeds(c)
+		return f
+	}
+	crash := Case{Faults: []Fault{kill}}
+	all := Findings{Unconfirmed: []Finding{failureOn("on one node", crash.OnSingleNode()), failureOn("on three", crash)}}
+
+	confirmed := failureOn("lost commit", crash.OnSingleNode())
+	all.moveUnconfirmedTo(&confirmed)
+	if len(all.Unconfirmed) != 1 || !slices.Equal(confirmed.Cause.Repeats, []string{"on one node"}) {
+		t.Errorf("repeats: %v; still suspected: %+v", confirmed.Cause.Repeats, all.Unconfirmed)
+	}
+}
+
 func TestFindingThatNeedsAFaultDoesNotExplainAFailureBeforeAnyFault(t *testing.T) {
 	known := Finding{Kind: "revision fell", Faults: []string{strictPowerLoss.String()}}
 	for want, c := range map[bool]Case{true: {Faults: []Fault{strictPowerLoss}}, false: {}} {

@@ -217,7 +217,6 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		return l.AddFailedRecovery(all, st, r.smallest, findingSeed)
 	}
 	name := fmt.Sprint("found-", len(all.Violations)+1)
-	all.moveUnconfirmedTo(&f.Finding)
 	all.Violations = append(all.Violations, f.Finding)
 	r.finding = &all.Violations[len(all.Violations)-1]
 	if err := r.writeScenario(name); err != nil {
@@ -229,6 +228,7 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		err = nil
 	}
 	err = errors.Join(err, r.writeScenario(name))
+	all.moveUnconfirmedTo(r.finding)
 	l.Logf("%s: %s", r.finding.File, r.finding.failureRateText())
 	return err
 }
@@ -277,6 +277,7 @@ func (l *Lab) dismissFailure(all *Findings, f Failure, attempt *shrinker) (err e
 	}
 	f.File, err = l.Write(f.Cases[len(f.Cases)-1], filepath.Base(f.Run), f.Seed,
 		"The faults of a run that failed in a "+l.Command+". The failure was "+f.ShrinkSummary+".")
+	f.Cause.setNeeds(f.firstSuspect())
 	all.Unconfirmed = append(all.Unconfirmed, f.Finding)
 	return err
 }
