@@ -175,7 +175,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				}
 				return losesWrites(r)
 			},
-			run.Violation, 1, "found-1.yaml hunt.json run-1", "failure rate not measured",
+			run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1", "shrunk to 1 fault",
 		},
 		{
 			"a store that never recovers", func(search.Round) (run.Result, []run.Event, error) {

@@ -77,9 +77,13 @@ func (l *faultList) Next(int) *Job {
 }
 
 func (l *faultList) search(t *testing.T, bugs map[Fault]run.Result, faults ...Fault) Findings {
+	return l.searchOn(t, buggyStore{bugs: bugs}, faults...)
+}
+
+func (l *faultList) searchOn(t *testing.T, testbed Testbed, faults ...Fault) Findings {
 	l.Dir = t.TempDir()
 	l.Like.Nodes = NumberedLayout(1)
-	l.Testbed = buggyStore{bugs: bugs}
+	l.Testbed = testbed
 	l.Log = func(time.Duration, string) {}
 	l.faults = faults
 
@@ -110,6 +114,28 @@ func TestFailuresWithOneSymptomAreOneFindingWithACount(t *testing.T) {
 		if len(found) != tt.want || len(found[0].Cause.Repeats) != 2-tt.want {
 			t.Errorf("%s: got %+v, want %d findings", name, found, tt.want)
 		}
+	}
+}
+
+// A testbedWithoutBaseline is a buggyStore whose runs without a fault have no verdict.
+type testbedWithoutBaseline struct{ buggyStore }
+
+func (s testbedWithoutBaseline) Run(ctx context.Context, r Round) (run.Result, error) {
+	if len(r.Faults) == 0 {
+		return run.Result{Why: "nothing observed"}, nil
+	}
+	return s.buggyStore.Run(ctx, r)
+}
+
+func TestInconclusiveRunsOfASmallerCaseDoNotEndASearch(t *testing.T) {
+	l := collecting()
+	l.ShrinkTimeout = time.Minute
+	l.Tries = 1
+	bugs := map[Fault]run.Result{kill: violationOf("stale read"), plainPowerLoss: crashWith("nil map")}
+
+	found := l.searchOn(t, testbedWithoutBaseline{buggyStore{bugs: bugs}}, kill, plainPowerLoss).Violations
+	if len(found) != 2 || found[0].Failed == 0 {
+		t.Errorf("got %+v, want both findings with their rates", found)
 	}
 }
 
@@ -267,6 +293,25 @@ func TestSuspectedFailureAfterTheSameKindOfCrashCountsUnderALaterFinding(t *test
 	all.moveUnconfirmedTo(&confirmed)
 	if len(all.Unconfirmed) != 1 || !slices.Equal(confirmed.Cause.Repeats, []string{"on one node"}) {
 		t.Errorf("repeats: %v; still suspected: %+v", confirmed.Cause.Repeats, all.Unconfirmed)
+	}
+}
+
+func TestShrunkFindingThatSharesHalfOfItsSettingsWithAnEarlierOneRepeatsIt(t *testing.T) {
+	needing := func(names ...string) Finding {
+		f := Finding{Kind: "missing event"}
+		for _, name := range names {
+			f.Cause.Settings = append(f.Cause.Settings, Setting{name})
+		}
+		return f
+	}
+
+	for want, later := range map[string]Finding{"1 [[a]] 1": needing("a", "x"), "2 [[a] [b] [c]] 0": needing("a", "x", "y")} {
+		all := Findings{Violations: []Finding{needing("a", "b", "c"), later}}
+		all.mergeLastFinding()
+		first := all.Violations[0].Cause
+		if got := fmt.Sprint(len(all.Violations), first.Settings, len(first.Repeats)); got != want {
+			t.Errorf("findings, settings and repeats: %s, want %s", got, want)
+		}
 	}
 }
 

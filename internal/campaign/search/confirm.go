@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -224,11 +225,15 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	}
 	l.search.Store()
 	err := r.shrinkAndMeasure(ctx)
-	if isTimeout(err) {
+	if isTimeout(err) || errors.Is(err, errInconclusiveRuns) { // The finding stands, and the search can go on.
 		err = nil
 	}
 	err = errors.Join(err, r.writeScenario(name))
 	all.moveUnconfirmedTo(r.finding)
+	if file := r.finding.File; l.ShrinkTimeout > 0 && all.mergeLastFinding() {
+		l.Logf("%s: has the cause of an earlier finding", filepath.Base(f.Run))
+		return errors.Join(err, os.Remove(file))
+	}
 	l.Logf("%s: %s", r.finding.File, r.finding.failureRateText())
 	return err
 }

@@ -147,8 +147,8 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 		s.Logf("%s: reproduced in %s", filepath.Base(s.finding.Run), formatRuns(s.rate))
 		s.beginStep("shrinking the plan")
 		var all []Case
-		all, err = Shrink(s.smallest,
-			NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.ParallelRuns())))
+		stillFails := NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.ParallelRuns()))
+		all, err = Shrink(s.smallest, rejectInconclusive(stillFails))
 		cutShort = isTimeout(err)
 		smallest, rate := all[len(all)-1], FailureRate{}
 		if err == nil || cutShort {
@@ -178,6 +178,17 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 		s.finding.ShrinkSummary += "; a longer --shrink may reduce it further"
 	}
 	return err
+}
+
+// rejectInconclusive makes shrinking pass over a case whose runs have no verdict, as when its load is too short.
+func rejectInconclusive(fails FailFunc) FailFunc {
+	return func(c Case) (bool, error) {
+		hit, err := fails(c)
+		if errors.Is(err, errInconclusiveRuns) {
+			return false, nil
+		}
+		return hit, err
+	}
 }
 
 // newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as the finding. The function
