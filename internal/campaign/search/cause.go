@@ -95,9 +95,9 @@ func (c *Cause) setNeeds(smallest Case) {
 	}
 }
 
-// outline returns a case with what setNeeds has recorded.
+// outline returns a case with the size and the kinds of fault that setNeeds has recorded.
 func (c Cause) outline() Case {
-	outline := Case{Settings: c.Settings, IsSingleNode: c.IsSingleNode}
+	outline := Case{IsSingleNode: c.IsSingleNode}
 	for _, kind := range c.Needs {
 		outline.Faults = append(outline.Faults, Fault{Kind: kind})
 	}
@@ -189,33 +189,6 @@ func (f *Findings) moveUnconfirmedTo(confirmed *Finding) {
 		}
 	}
 	f.Unconfirmed = others
-}
-
-// mergeLastFinding counts the last finding as a repeat of an earlier one that it explains, if neither needs a fault.
-// That happens if some of the earlier one's settings only made it more frequent, so it keeps just the shared ones.
-func (f *Findings) mergeLastFinding() (isMerged bool) {
-	earlier, last := f.Violations[:len(f.Violations)-1], f.Violations[len(f.Violations)-1]
-	var candidates []*Finding
-	for i := range earlier {
-		candidates = append(candidates, &earlier[i])
-	}
-	for i := range f.Notes {
-		candidates = append(candidates, &f.Notes[i].Finding)
-	}
-
-	for _, known := range candidates {
-		cause := &known.Cause
-		if last.Cause.Needs != nil || cause.Needs != nil || !last.explains(*known, cause.outline()) {
-			continue
-		}
-
-		isUnshared := func(s Setting) bool { return !slices.ContainsFunc(last.Cause.Settings, s.Equal) }
-		cause.Settings = slices.DeleteFunc(slices.Clone(cause.Settings), isUnshared)
-		cause.Repeats = slices.Concat(cause.Repeats, []string{last.Run}, last.Cause.Repeats)
-		f.Violations = earlier
-		return true
-	}
-	return false
 }
 
 // Causes returns the causes that the search knows, so that it can steer away from them.

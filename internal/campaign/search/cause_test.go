@@ -296,25 +296,6 @@ func TestSuspectedFailureAfterTheSameKindOfCrashCountsUnderALaterFinding(t *test
 	}
 }
 
-func TestShrunkFindingThatSharesHalfOfItsSettingsWithAnEarlierOneRepeatsIt(t *testing.T) {
-	needing := func(names ...string) Finding {
-		f := Finding{Kind: "missing event"}
-		for _, name := range names {
-			f.Cause.Settings = append(f.Cause.Settings, Setting{name})
-		}
-		return f
-	}
-
-	for want, later := range map[string]Finding{"1 [[a]] 1": needing("a", "x"), "2 [[a] [b] [c]] 0": needing("a", "x", "y")} {
-		all := Findings{Violations: []Finding{needing("a", "b", "c"), later}}
-		all.mergeLastFinding()
-		first := all.Violations[0].Cause
-		if got := fmt.Sprint(len(all.Violations), first.Settings, len(first.Repeats)); got != want {
-			t.Errorf("findings, settings and repeats: %s, want %s", got, want)
-		}
-	}
-}
-
 func TestFindingThatNeedsAFaultDoesNotExplainAFailureBeforeAnyFault(t *testing.T) {
 	known := Finding{Kind: "revision fell", Faults: []string{strictPowerLoss.String()}}
 	for want, c := range map[bool]Case{true: {Faults: []Fault{strictPowerLoss}}, false: {}} {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -230,10 +229,6 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	}
 	err = errors.Join(err, r.writeScenario(name))
 	all.moveUnconfirmedTo(r.finding)
-	if file := r.finding.File; l.ShrinkTimeout > 0 && all.mergeLastFinding() {
-		l.Logf("%s: has the cause of an earlier finding", filepath.Base(f.Run))
-		return errors.Join(err, os.Remove(file))
-	}
 	l.Logf("%s: %s", r.finding.File, r.finding.failureRateText())
 	return err
 }
