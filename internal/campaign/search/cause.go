@@ -120,8 +120,11 @@ func (f *Finding) symptoms() []string {
 
 // explains reports whether a failure repeats the finding. c is the failure's first suspect.
 func (f *Finding) explains(failure Finding, c Case) bool {
-	isAlike := slices.Contains(f.symptoms(), failure.symptoms()[0]) || f.sharesCrashWith(failure, c)
-	return isAlike && f.isPossibleIn(c, failure.Call)
+	return (f.hasSymptomOf(failure) || f.sharesCrashWith(failure, c)) && f.isPossibleIn(c, failure.Call)
+}
+
+func (f *Finding) hasSymptomOf(failure Finding) bool {
+	return slices.Contains(f.symptoms(), failure.symptoms()[0])
 }
 
 // isPossibleIn reports whether a case has what the finding needs. call is the call that the case disturbs.
@@ -153,7 +156,8 @@ func (f *Findings) causeOf(failure Finding, c Case) *Cause {
 		}
 	}
 	for i := range f.Notes {
-		if f.Notes[i].explains(failure, c) {
+		// The repeats of a note let a search pass, so a shared crash is not enough.
+		if f.Notes[i].hasSymptomOf(failure) && f.Notes[i].explains(failure, c) {
 			return &f.Notes[i].Cause
 		}
 	}

@@ -280,6 +280,20 @@ func TestWrongDataAfterTheSameKindOfCrashIsOneCauseWhateverItsSymptom(t *testing
 	}
 }
 
+func TestKnownFindingHidesNoNewSymptomAfterTheSameKindOfCrash(t *testing.T) {
+	crash := Case{Faults: []Fault{kill}}.OnSingleNode()
+	earlier := Finding{Property: Safety, Kind: "lost commit", Faults: []string{kill.String()}}
+	earlier.Cause.setNeeds(crash)
+	var nightly Findings
+	nightly.AddKnown(Findings{Violations: []Finding{earlier}})
+
+	for kind, want := range map[string]bool{"lost commit": true, "phantom value": false} {
+		if got := nightly.addRepeat(Finding{Property: Safety, Kind: kind}, crash); got != want {
+			t.Errorf("%s: counted as known: %t", kind, got)
+		}
+	}
+}
+
 func TestSuspectedFailureAfterTheSameKindOfCrashCountsUnderALaterFinding(t *testing.T) {
 	failureOn := func(kind string, c Case) Finding {
 		f := Finding{Property: Safety, Kind: kind, Run: kind}
