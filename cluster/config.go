@@ -52,8 +52,9 @@ type Config struct {
 	// WatchFiles makes slowfs observe the nodes' file operations, which [Node.HoldFileOp] and [Node.FileOps] need. With
 	// Passthrough, slowfs would not see reads and writes.
 	WatchFiles bool
-	// LeanDisk makes the disks cheaper for runs that measure no latency. Fsyncs do not reach the host's disk, and slowfs
-	// caches more. A power loss still drops the same data. LeanDisk is ignored with Block, Loop, or Trap on a plain disk.
+	// LeanDisk makes the disks cheaper for runs that measure no latency. Fsyncs do not reach the host's disk, and
+	// slowfs caches more. A power loss still drops the same data. LeanDisk is ignored with Block, with Loop, and with
+	// Trap on a plain disk.
 	LeanDisk bool
 	// ResetClients resets the clients' connections to a node when its power returns, so that the clients need not wait
 	// for their timeouts.

@@ -47,7 +47,7 @@ type Case struct {
 	// ToleratesFollowerLoss is the timeline's key of that name.
 	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
 
-	neededSettings []Setting // those without which shrinking has seen the case pass
+	neededSettings []Setting // those that shrinking could not remove
 }
 
 // The expectations of a key-value workload.

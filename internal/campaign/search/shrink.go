@@ -142,7 +142,7 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	for n := max(len(c.Faults)/2, 1); n > 0; n /= 2 {
 		remove(n)
 	}
-	if c.CanUseSingleNode && len(c.Faults) == 0 && !c.IsSingleNode { // Its runs take half the time.
+	if c.CanUseSingleNode && len(c.Faults) == 0 && !c.IsSingleNode { // That makes the later attempts quicker.
 		try(c.OnSingleNode())
 	}
 	// The needed settings tell this failure from others, so find them before the time runs out.

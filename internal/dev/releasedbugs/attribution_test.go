@@ -38,7 +38,8 @@ func TestFindingCountsForTheBugWhoseFixEndsIt(t *testing.T) {
 
 func TestEachKnownBugCanBeCredited(t *testing.T) {
 	for _, b := range knownBugs {
-		if bugFixedIn(b.fixedIn, b.kind) != b.name || slices.Index(versionsByStore[b.fixedIn.store], b.fixedIn.version) < 1 {
+		hasEarlierVersion := slices.Index(versionsByStore[b.fixedIn.store], b.fixedIn.version) > 0
+		if bugFixedIn(b.fixedIn, b.kind) != b.name || !hasEarlierVersion {
 			t.Errorf("no finding can count for %s", b.name)
 		}
 	}
