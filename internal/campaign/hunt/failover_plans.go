@@ -108,8 +108,8 @@ func (d *Generator) newFailoverPlanner() *failoverPlanner {
 	}
 	return &failoverPlanner{
 		Generator:   d,
-		outages:     deck{all: outages},
-		backgrounds: deck{all: d.supportedOn(roleAll, slowBackgrounds...)},
+		outages:     deck{all: withMoreDiskFaults(outages)},
+		backgrounds: deck{all: withMoreDiskFaults(d.supportedOn(roleAll, slowBackgrounds...))},
 	}
 }
 
@@ -145,8 +145,9 @@ func (p *failoverPlanner) nextPlan() Plan {
 		at = outage.End() + p.pauseBetweenOutages()
 	}
 
-	if endsInCrash := p.IntN(2) == 0; endsInCrash {
-		faults = append(faults, p.crash(roleAll, at)...)
+	// Only some runs can have a power loss, so all their plans end in one.
+	if crash := p.crash(roleAll, at); p.IntN(2) == 0 || slices.ContainsFunc(crash, needsSlowFS) {
+		faults = append(faults, crash...)
 	}
 	return Plan{Cell: failoverCell, Main: main, Faults: p.withBackground(faults, slowFrom)}
 }

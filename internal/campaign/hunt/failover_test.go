@@ -26,7 +26,7 @@ func leaderOutagesOf(p Plan) []search.Fault {
 func TestFailoverPlansTakeTheLeaderDownAtLeastTwiceInEveryWay(t *testing.T) {
 	const length = 2500 * time.Millisecond
 	planner := NewGenerator(1, threeNodes, supportsAll).newFailoverPlanner()
-	plans := planner.draw(0, len(slowBackgrounds), length)
+	plans := planner.draw(0, len(planner.backgrounds.all), length)
 
 	var outageKinds, otherKinds []string
 	for _, p := range plans {

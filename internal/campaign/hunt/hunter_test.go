@@ -105,7 +105,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 	}{
 		{
 			"a correct store", func(search.Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },
-			run.Pass, 6, "hunt.json", "PASS  no failure found",
+			run.Pass, 5, "hunt.json", "PASS  no failure found",
 		},
 		{
 			"a store that loses writes", losesWrites, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1",
@@ -118,7 +118,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				}
 				return lost, nil, nil
 			},
-			run.Inconclusive, 6, "hunt.json run-1 run-1.yaml", "not reproduced in ",
+			run.Inconclusive, 5, "hunt.json run-1 run-1.yaml", "not reproduced in ",
 		},
 		{
 			"a replica difference that further load overwrites", func(r search.Round) (run.Result, []run.Event, error) {
@@ -136,7 +136,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				}
 				return busy, unrecovered, nil
 			},
-			run.Pass, 6, "hunt.json run-1", "No verdict",
+			run.Pass, 5, "hunt.json run-1", "No verdict",
 		},
 		{
 			"a failed recovery on a busy host that also reproduces", func(r search.Round) (run.Result, []run.Event, error) {
@@ -145,7 +145,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				}
 				return busy, unrecovered, nil
 			},
-			run.Fail, 6, "hunt.json run-1", "stuck-1.yaml",
+			run.Fail, 5, "hunt.json run-1", "stuck-1.yaml",
 		},
 		{
 			"a slow recovery whose repeat loses a write", func(r search.Round) (run.Result, []run.Event, error) {
@@ -157,7 +157,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				}
 				return busy, unrecovered, nil
 			},
-			run.Inconclusive, 6, "hunt.json run-1 run-1.yaml", "an ordinary run failed",
+			run.Inconclusive, 5, "hunt.json run-1 run-1.yaml", "an ordinary run failed",
 		},
 		{
 			"a store that fails to start once", func(r search.Round) (run.Result, []run.Event, error) {
@@ -166,7 +166,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				}
 				return run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, nil
 			},
-			run.Inconclusive, 6, "hunt.json run-1", "No verdict",
+			run.Inconclusive, 5, "hunt.json run-1", "No verdict",
 		},
 		{
 			"inconclusive runs during shrinking", func(r search.Round) (run.Result, []run.Event, error) {
@@ -182,7 +182,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				failed := run.Result{Verdict: run.Fail, Reason: run.NotRecovered}
 				return failed, []run.Event{exitEvent(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
 			},
-			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "runs failed in this way",
+			run.Fail, 5, "hunt.json run-1 run-2 run-3 run-4", "runs failed in this way",
 		},
 		{
 			"only inconclusive search runs",

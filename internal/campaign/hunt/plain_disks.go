@@ -10,17 +10,20 @@ import (
 // Power losses, most disk faults and all triggers need slowfs, which takes almost half as much CPU time as the nodes
 // that it serves. So a hunt gathers them in some clusters, and the others run on plain disks.
 
-// numOpeningRuns is the number of runs of each search that may have any fault, so that a short hunt misses none.
-const numOpeningRuns = 5
-
 // hasDiskFaults reports whether the run with the given number may have faults that need slowfs. The cycle has no
 // divisor in common with those of the workloads and of most settings.
-func hasDiskFaults(number int) bool { return number < numOpeningRuns || number%5 == 0 || number%5 == 2 }
+func hasDiskFaults(number int) bool { return number%5 == 0 || number%5 == 2 }
 
 func isDiskFault(kind string) bool { return plan.SubsystemOf(kind) == plan.SubsystemDisk }
 
 // needsSlowFS reports whether a fault needs slowfs.
 func needsSlowFS(f search.Fault) bool { return isDiskFault(f.Kind) || f.When != "" }
+
+// withMoreDiskFaults returns the templates with each disk fault three times, to make up for the runs on plain disks.
+func withMoreDiskFaults(templates []faultTemplate) []faultTemplate {
+	onDisk := slices.DeleteFunc(slices.Clone(templates), func(t faultTemplate) bool { return !isDiskFault(t.kind) })
+	return slices.Concat(templates, onDisk, onDisk)
+}
 
 // withoutDiskFaults returns a generator for plain disks. It returns d if no fault would remain.
 func (d *Generator) withoutDiskFaults() *Generator {

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/campaign/search"
 )
 
-func TestMostClustersOfALongHuntNeedNoSlowFS(t *testing.T) {
-	const runs = 40
+func TestMostClustersOfAHuntNeedNoSlowFS(t *testing.T) {
+	const runs = 5
 	h := newVariedHunter("etcd")
 	h.Variation = Variation{}
 	planner := h.Generator.newFailoverPlanner()
@@ -34,12 +34,21 @@ func TestMostClustersOfALongHuntNeedNoSlowFS(t *testing.T) {
 	}
 }
 
+func TestEveryFailoverPlanOnSlowFSEndsInAPowerLoss(t *testing.T) {
+	cutsAllPower := func(f search.Fault) bool { return f.Kind == "power.loss" && f.Params.Get("on") == roleAll }
+	for _, p := range NewGenerator(1, threeNodes, supportsAll).newFailoverPlanner().draw(0, 10, time.Second) {
+		if !slices.ContainsFunc(p.Faults, cutsAllPower) {
+			t.Errorf("a plan has no power loss on all nodes: %v", p.Faults)
+		}
+	}
+}
+
 func TestHuntWithOnlyDiskFaultsHasThemInEveryCluster(t *testing.T) {
 	d := NewGenerator(1, threeNodes, needsSlowFS)
-	if len(d.withoutDiskFaults().Draw(numOpeningRuns+1, 3, Coverage{})) != 3 {
+	if len(d.withoutDiskFaults().Draw(1, 3, Coverage{})) != 3 {
 		t.Error("a run has no random plans")
 	}
-	if plans := d.newFailoverPlanner().draw(numOpeningRuns+1, 1, time.Second); len(leaderOutagesOf(plans[0])) < 2 {
+	if plans := d.newFailoverPlanner().draw(1, 1, time.Second); len(leaderOutagesOf(plans[0])) < 2 {
 		t.Errorf("a failover plan has no outages: %v", plans)
 	}
 }
