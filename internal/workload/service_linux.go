@@ -18,6 +18,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run/owner"
 	"brownout/internal/sys/sched"
+	"brownout/internal/sys/sysmon"
 	"brownout/internal/sys/timerfd"
 )
 
@@ -250,6 +251,9 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		defer timer.Close()
 		if !c.Spec.Load.Closed {
 			defer raisePriority()()
+		}
+		if c.Spec.Unpaced { // No latency is measured, and sysmon would take a tenth of the load's CPU time.
+			sysmon.Demote()
 		}
 		rep, err := s.pool.run(ctx, timer.Sleep, notify)
 		a.Report = &rep

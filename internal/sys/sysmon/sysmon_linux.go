@@ -72,6 +72,16 @@ func Doze() (wake func()) {
 	return sync.OnceFunc(func() { doze(-1) })
 }
 
+// Demote is like [Relax] for a real-time process whose goroutines rarely block in system calls. It adds no P. It gives
+// sysmon normal scheduling, because the kernel ignores the timer slack of a real-time thread. It lasts until the
+// scheduling of all threads is set again.
+func Demote() {
+	if tid, ok := findSysmon(); ok {
+		_ = unix.SchedSetAttr(tid, &unix.SchedAttr{Policy: unix.SCHED_NORMAL}, 0) // If this fails, nothing changes.
+		setSlack(tid, relaxedTimerSlack)
+	}
+}
+
 // updateSlack sets sysmon's timer slack according to the current callers of Relax and Doze. The caller holds mu.
 func updateSlack() {
 	switch {

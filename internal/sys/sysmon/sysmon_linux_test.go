@@ -73,3 +73,24 @@ func TestInheritedTimerSlackIsResetToDefault(t *testing.T) {
 		t.Errorf("the thread has a timer slack of %v, want %v", got, proc.DefaultTimerSlack)
 	}
 }
+
+func TestDemoteGivesARealTimeSysmonItsTimerSlack(t *testing.T) {
+	needs.Host(t, needs.Root)
+	tid, ok := findSysmon()
+	if !ok {
+		t.Fatal("no monitor thread")
+	}
+	if err := unix.SchedSetAttr(tid, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0); err != nil {
+		t.Skipf("needs leave to have real-time priority: %v", err)
+	}
+	defer setSlack(tid, 0)
+
+	Demote()
+	attr, err := unix.SchedGetAttr(tid, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if slack := readSlack(tid); attr.Policy != unix.SCHED_NORMAL || slack != relaxedTimerSlack {
+		t.Errorf("sysmon has the policy %d and a timer slack of %v", attr.Policy, slack)
+	}
+}
