@@ -267,7 +267,7 @@ func (g *generatedLoad) connectSpares(ctx context.Context) error {
 // until the generator exits.
 func (g *generatedLoad) sendRoleChanges() {
 	s := g.s
-	tick := time.NewTicker(rolesPollInterval)
+	tick := time.NewTicker(s.cluster.SampleInterval(rolesPollInterval))
 	defer tick.Stop()
 	for sent := []workload.Node(nil); ; {
 		select {

@@ -582,7 +582,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 		drivers.Add(1)
 		g.Go(func() error { defer drivers.Done(); return testbed.WrapStepError(name, f()) })
 	}
-	s.diskProbe = telemetry.StartProbe(timelineCtx, s.Dir)
+	s.diskProbe = s.startProbe(timelineCtx)
 	runLoad, trackPhases := s.runLoad, s.trackPhases
 	switch {
 	case s.steering != nil:

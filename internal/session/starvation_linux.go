@@ -30,7 +30,7 @@ func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureD
 	ctx, cancel := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
 	var disk telemetry.DiskStalls
-	probe := telemetry.StartProbe(ctx, s.Dir)
+	probe := s.startProbe(ctx)
 	// ignore the error: a failure of the disk probe has already been reported during the load
 	watchers.Go(func() { disk, _ = probe.MeasureDiskStalls(ctx) })
 	stalled := map[string]time.Duration{}

@@ -184,6 +184,10 @@ func (s *session) watchHostWithoutPhases(ctx context.Context) error {
 	return s.watchHost(ctx, plan.Phase{End: likelyLength})
 }
 
+func (s *session) startProbe(ctx context.Context) *telemetry.Probe {
+	return telemetry.StartProbe(ctx, s.Dir, s.cluster.SampleInterval(telemetry.FsyncProbeInterval))
+}
+
 func (s *session) newHostMonitor() (*telemetry.HostMonitor, error) {
 	host, err := telemetry.NewHostMonitor(s.ownCPU)
 	if err != nil {

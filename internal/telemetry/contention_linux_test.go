@@ -43,7 +43,7 @@ func TestIntervalsReachTheEndOfTheMeasurement(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	host.Probe = StartProbe(ctx, t.TempDir())
+	host.Probe = StartProbe(ctx, t.TempDir(), FsyncProbeInterval)
 	c := clock.StartNow()
 
 	// End the measurement right after its first interval. A third reading must cover the rest.

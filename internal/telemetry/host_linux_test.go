@@ -42,10 +42,10 @@ func TestSlowFsyncsAreReportedAsFractionOfTimeStalled(t *testing.T) {
 func TestDiskStallMeasurementReturnsWhenContextEnds(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
-	if got, err := StartProbe(ctx, t.TempDir()).MeasureDiskStalls(ctx); err != nil || got.Longest <= 0 {
+	if got, err := StartProbe(ctx, t.TempDir(), FsyncProbeInterval).MeasureDiskStalls(ctx); err != nil || got.Longest <= 0 {
 		t.Errorf("Stalls = %+v, %v; want some waits", got, err)
 	}
-	if _, err := StartProbe(ctx, "/nowhere").MeasureDiskStalls(ctx); err == nil {
+	if _, err := StartProbe(ctx, "/nowhere", FsyncProbeInterval).MeasureDiskStalls(ctx); err == nil {
 		t.Error("a folder that does not exist was measured")
 	}
 }

@@ -116,7 +116,7 @@ func TestNodeAndHostMetricsHaveTheDocumentedNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Probe = StartProbe(t.Context(), t.TempDir())
+	h.Probe = StartProbe(t.Context(), t.TempDir(), FsyncProbeInterval)
 	h.quotas = make([]cgroup.AncestorQuota, 1) // few hosts have an outer quota, so fake one
 	h.firstReading.quotas = readThrottling(h.quotas)
 	v := map[string]float64{}

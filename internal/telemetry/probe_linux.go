@@ -12,7 +12,10 @@ import (
 // timerInterval is the period of the probe's timer. It equals stallPollInterval, so the timer causes no extra wake-ups.
 const timerInterval = stallPollInterval
 
-// A Probe detects host stalls that also affect the nodes. It measures how late a timer fires, and 20 times a second it
+// FsyncProbeInterval is the mean pause between the probe's fsyncs in a run that measures latency.
+const FsyncProbeInterval = 50 * time.Millisecond
+
+// A Probe detects host stalls that also affect the nodes. It measures how late a timer fires, and it periodically
 // syncs a small file on the same device and journal as the nodes' data.
 type Probe struct {
 	fsyncLoop *fsyncLoop
@@ -22,10 +25,10 @@ type Probe struct {
 }
 
 // StartProbe starts a probe that runs until ctx ends. It syncs an unlinked file in dir.
-func StartProbe(ctx context.Context, dir string) *Probe {
+func StartProbe(ctx context.Context, dir string, fsyncInterval time.Duration) *Probe {
 	p := &Probe{timer: beat.New(timerInterval, 0)}
 	context.AfterFunc(ctx, p.timer.Stop)
-	p.fsyncLoop, p.startErr = startFsyncLoop(ctx, dir, fsyncProbeInterval)
+	p.fsyncLoop, p.startErr = startFsyncLoop(ctx, dir, fsyncInterval)
 	return p
 }
 

@@ -45,7 +45,6 @@ const (
 	minStallThreshold  = 20 * time.Millisecond
 	maxStallThreshold  = 200 * time.Millisecond
 	stallLatencyFactor = 10 // multiple of the usual latency, which is the 25th percentile
-	fsyncProbeInterval = 50 * time.Millisecond
 )
 
 // An FsyncTiming is the start time and duration of one fsync.

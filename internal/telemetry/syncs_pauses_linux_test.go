@@ -6,7 +6,7 @@ import (
 )
 
 func TestFsyncProbeMeetsEveryPartOfAPeriodicWritersCycle(t *testing.T) {
-	const cycle, parts, samples = fsyncProbeInterval, 4, 40
+	const cycle, parts, samples = FsyncProbeInterval, 4, 40
 
 	var hits [parts]int
 	var elapsed time.Duration

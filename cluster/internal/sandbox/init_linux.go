@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -317,6 +318,9 @@ func (in *initProcess) buildSandbox(s *Spec) error {
 		Lean:        s.SkipHostSync,
 		Holds:       &in.disk.holds,
 		Tallies:     &in.disk.tallies,
+	}
+	if s.SkipHostSync { // Each FUSE request leaves garbage, and each collection wakes several threads.
+		debug.SetGCPercent(400)
 	}
 	if s.WatchFiles {
 		options.Watcher = &in.watcher

@@ -22,7 +22,7 @@ var ThreadSignal = Signal{AbsencePhrase: "was stopped", GapNoun: "full stop", wa
 // name.
 func NewThreadSignal(name string, find func(*cluster.Node, string) ([]int, error)) Signal {
 	watch := func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
-		m.poll(ctx, (&threadWatcher{listPIDs: func() ([]int, error) { return find(n, name) }}).canRun)
+		pollThreads(ctx, m, func() ([]int, error) { return find(n, name) })
 	}
 	return Signal{AbsencePhrase: "had " + name + " stopped", GapNoun: name + " stop", watch: watch}
 }
@@ -41,8 +41,8 @@ func isAtBreakpoint(t proc.Task) bool { return t.State == 't' && !proc.IsInGroup
 
 // readThreadState classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that
 // state, and no freezer can freeze a thread that is already in it.
-func readThreadState(pid, tid int) threadState {
-	switch t, err := proc.ReadTask(pid, tid); {
+func readThreadState(files *proc.Reader, pid, tid int) threadState {
+	switch t, err := files.Task(pid, tid); {
 	case err != nil || t.State == 'Z' || t.State == 'X':
 		return threadExited
 	case isSuspended(t) || t.State == 'D':
@@ -88,17 +88,24 @@ type threadWatcher struct {
 	// every process that listPIDs has returned and that still exists, even if it left the cgroup
 	pids []int
 
-	pid, tid int // a thread whose state represents the result of the latest scan
+	pid, tid int          // a thread whose state represents the result of the latest scan
+	files    *proc.Reader // keeps that thread's files open
 	stopDetector
 }
 
 func watchThreads(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
-	m.poll(ctx, (&threadWatcher{listPIDs: n.Pids}).canRun)
+	pollThreads(ctx, m, n.Pids)
+}
+
+func pollThreads(ctx context.Context, m *Monitor, listPIDs func() ([]int, error)) {
+	files := proc.NewReader()
+	defer files.Close()
+	m.poll(ctx, (&threadWatcher{listPIDs: listPIDs, files: files}).canRun)
 }
 
 // canRun takes one sample and reports whether any thread can run user code.
 func (w *threadWatcher) canRun() bool {
-	switch s := readThreadState(w.pid, w.tid); {
+	switch s := readThreadState(w.files, w.pid, w.tid); {
 	case !w.stopped && (s == threadRunnable || s == threadAsleep):
 		return true
 	case w.stopped && w.scanConclusive && s == threadBlocked && w.cpuTime() == w.cpuAtStop:
@@ -116,7 +123,7 @@ func (w *threadWatcher) scanThreads() (seen threadCounts) {
 	for _, pid := range w.pids {
 		tids, _ := proc.Threads(pid) // the process may have exited
 		for _, tid := range tids {
-			s := readThreadState(pid, tid)
+			s := readThreadState(nil, pid, tid)
 			seen[s]++
 			if s == threadAsleep || s == threadRunnable || (s == threadBlocked && seen[threadRunnable] == 0) {
 				w.pid = pid

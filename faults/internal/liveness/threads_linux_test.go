@@ -66,7 +66,7 @@ func awaitSleep(t *testing.T, pid int) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		if string(name) == "sleep\n" && readThreadState(pid, pid) == threadAsleep {
+		if string(name) == "sleep\n" && readThreadState(nil, pid, pid) == threadAsleep {
 			return
 		}
 		if time.Now().After(deadline) {

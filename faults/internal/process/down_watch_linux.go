@@ -16,6 +16,7 @@ import (
 // fault's provider. The time that the new process needs to start serving is not included; that time is measured on its
 // listening socket.
 type downtimeWatcher struct {
+	cluster    *cluster.Cluster
 	node       *cluster.Node
 	oldProcs   pidfdList
 	startCount int // how often the node had been started when oldProcs was opened
@@ -39,7 +40,7 @@ func (w *downtimeWatcher) run(ctx context.Context) {
 	for _, fd := range w.oldProcs {
 		for now := time.Now(); !fd.HasExited(); now = time.Now() {
 			alive = now
-			wait, cancel := context.WithTimeout(ctx, alivePollInterval)
+			wait, cancel := context.WithTimeout(ctx, w.cluster.SampleInterval(alivePollInterval))
 			_ = fd.Wait(wait) // the loop condition checks whether the process has exited
 			cancel()
 			if ctx.Err() != nil {
@@ -53,7 +54,7 @@ func (w *downtimeWatcher) run(ctx context.Context) {
 	w.mu.Unlock()
 	// Until the node is restarted, a new child of init can only be an orphan that the old program forked late.
 	for !w.restartHasBegun() || !w.hasNewProcess() {
-		if !clock.Sleep(ctx, newProcessPollInterval) {
+		if !clock.Sleep(ctx, w.cluster.SampleInterval(newProcessPollInterval)) {
 			return
 		}
 	}

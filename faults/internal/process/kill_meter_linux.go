@@ -51,8 +51,8 @@ func newTermMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	const minGap = 10 * liveness.DefaultSampleInterval
-	interval := m.B.Cluster.SampleInterval(liveness.DefaultSampleInterval)
-	if fault.IsFastMode(ctx) { // a run that is optimized for speed does not need the exact length of the outage
+	interval := liveness.DefaultSampleInterval
+	if fault.IsFastMode(ctx) || m.B.Cluster.IsParallel() { // Such a run does not need the exact length of the outage.
 		interval = minGap
 	}
 	m.QuickBaseline = fault.IsOnRequest(ctx)
@@ -88,7 +88,7 @@ func (m *KillMeter) startWatching() error {
 	watchCtx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	for _, n := range m.Nodes {
-		w := &downtimeWatcher{node: n, startCount: n.Lives()}
+		w := &downtimeWatcher{cluster: m.B.Cluster, node: n, startCount: n.Lives()}
 		pids, err := n.Pids()
 		if err != nil {
 			return fmt.Errorf("list processes of %s: %w", n.Name(), err)

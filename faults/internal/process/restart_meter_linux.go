@@ -136,8 +136,8 @@ func newCrashLoopMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, er
 const crashPollInterval = 5 * time.Millisecond
 
 func (m *crashLoopMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval,
-		10*liveness.DefaultSampleInterval); err != nil {
+	interval := m.bench.Cluster.SampleInterval(liveness.DefaultSampleInterval)
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, interval, 10*liveness.DefaultSampleInterval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -153,7 +153,7 @@ func (m *crashLoopMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.cancel = cancel
 	m.start = time.Now()
 	m.wg.Go(func() {
-		for clock.Sleep(own, crashPollInterval) {
+		for clock.Sleep(own, m.bench.Cluster.SampleInterval(crashPollInterval)) {
 			m.poll()
 		}
 	})

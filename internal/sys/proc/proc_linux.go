@@ -126,7 +126,7 @@ func Tasks(pid int) ([]Task, error) {
 	tids, err := Threads(pid)
 	var out []Task
 	for _, tid := range tids {
-		t, err := ReadTask(pid, tid)
+		t, err := readTask(nil, pid, tid)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}

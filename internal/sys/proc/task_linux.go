@@ -7,14 +7,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ReadTask reads one thread of a process.
-func ReadTask(pid, tid int) (Task, error) {
+// Task reads one thread of a process.
+func (r *Reader) Task(pid, tid int) (Task, error) { return readTask(r, pid, tid) }
+
+func readTask(r *Reader, pid, tid int) (Task, error) {
 	dir := pidPath(pid, "task/"+pidString(tid)+"/")
-	s, err := parseFile(ParseStat, dir+"stat")
+	s, err := readAndParse(r, ParseStat, dir+"stat")
 	if err != nil {
 		return Task{}, err
 	}
-	wchan, _ := ReadFile(dir + "wchan") // the thread may have exited meanwhile
+	wchan, _ := r.Read(dir + "wchan") // the thread may have exited meanwhile
 	return Task{tid, s.Comm, s.State, strings.TrimPrefix(string(wchan), "0")}, nil
 }
 
