@@ -250,12 +250,17 @@ func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n i
 	}
 }
 
+// mustSurvive reports whether a write that was acknowledged or read must be durable. A store that allows stale reads
+// may show an unacknowledged write before it is.
+func (d *durabilityCheck) mustSurvive(write *op) bool {
+	return write.completed() || !d.staleReadsAllowed
+}
+
 // recordLosses adds to the result the writes that read r proves lost, except those that are already in reported. That
 // map's value is true once a final read has confirmed the loss. p is the parsed value that r found.
 func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reported map[int64]bool) {
 	for _, x := range lost {
-		// A store that allows stale reads may show an unacknowledged write before that write is durable.
-		if d.staleReadsAllowed && !x.completed() {
+		if !d.mustSurvive(x) {
 			continue
 		}
 

@@ -86,7 +86,7 @@ func (d *durabilityCheck) answersAtEnd(key string, ops []op) lastAnswers {
 func (d *durabilityCheck) dropHeldWrites(r *op, missed []*op, answers lastAnswers, ops []op, w *valueIndex) []*op {
 	for _, node := range answers.nodes() {
 		answer := answers[node]
-		if !slices.ContainsFunc(missed, func(x *op) bool { return x.completed() && answer.Returns(x.Op) }) {
+		if !slices.ContainsFunc(missed, func(x *op) bool { return d.mustSurvive(x) && answer.Returns(x.Op) }) {
 			continue
 		}
 

@@ -40,6 +40,13 @@ func TestViolationIsNamedByWhatTheReplicasHold(t *testing.T) {
 			"lost acknowledged write, , lost",
 		},
 		{"a follower has it", missedAtEnd(), Replicas{Reads: answerOf("n2", "b", 30)}, "stale read, n1, unknown"},
+		{
+			"a follower has a write that was only read",
+			newTestHistory().put("a", 0, 1).put("b", 2, 3).asUnknown().get("b", 4, 5).onNode("n2").
+				get("a", 20, 21).onNode("n1").inFinalPhase(),
+			Replicas{Reads: answerOf("n2", "b", 30)},
+			"non-monotonic read, , unknown",
+		},
 		{"the node has it later", missedAtEnd(), Replicas{Reads: answerOf("n1", "b", 30)}, "stale read, n1, unknown"},
 		{
 			"a follower only had it before", missedAtEnd(),
