@@ -124,10 +124,11 @@ func (c *cluster) mayHaveLeftOffice(r reign, at int64) bool {
 	return c.mayHaveSteppedDown(r, at) || (isInferred && !c.surelyLeads(r, at))
 }
 
-// mayHaveSteppedDown reports whether the next probe after a time found that a running node no longer led.
+// mayHaveSteppedDown reports whether the next probe after a time found that a running node no longer led, or there was
+// no such probe. The probes end with the load.
 func (c *cluster) mayHaveSteppedDown(r reign, at int64) bool {
 	endsIt := func(down periods.Period) bool { return down.Began.Node == r.node && down.Start == r.End }
-	return r.End < min(at+probeLag, c.end) && !slices.ContainsFunc(c.downs, endsIt)
+	return at > c.rec.LoadEnd() || (r.End < min(at+probeLag, c.end) && !slices.ContainsFunc(c.downs, endsIt))
 }
 
 // mayNotKnowSuccessor reports whether a leader was replaced just before a time, or during an outage that lasted until

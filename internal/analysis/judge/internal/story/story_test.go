@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -211,6 +212,18 @@ var storyCases = []struct {
 		2.100s n2 became the leader
 		2.200s n2 stepping down
 		✗ 2.500s n2 get → no value, out of date (n1 unreachable)`,
+	},
+	{
+		"no probe sees the roles after the load",
+		func(r *testRun) {
+			r.plan.Phases = []plan.Phase{{End: 1500 * time.Millisecond}}
+			r.put(1000, "n1", "v1")
+			r.get(2000, "n2", "")
+			r.get(2500, "n1", "v1")
+		},
+		`✗ 1.000s n1 put "v1" → ok after 10ms (leader in term 1)
+		✗ 2.000s n2 get → no value, out of date
+		2.500s n1 get → "v1", so that write still exists (last known leader in term 1)`,
 	},
 	{
 		"a replica has caught up after a crash, which ends when it is healed",
