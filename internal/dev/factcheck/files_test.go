@@ -96,6 +96,9 @@ func readRawRun(fsys fs.FS) (*rawRun, error) {
 	for _, o := range ops {
 		if strings.HasPrefix(o.Error, "absent on a node") { // The node did reply that the key is absent.
 			o.Outcome = "ok"
+			if o.Phase == "final" || o.Phase == "audit" { // It accepted no write, so another node may have had the key.
+				o.Phase = "background"
+			}
 		}
 		r.opsOfKey[o.Key] = append(r.opsOfKey[o.Key], o)
 		r.opByID[o.ID] = o

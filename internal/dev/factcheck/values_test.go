@@ -95,7 +95,7 @@ func (r *rawRun) isLost(write *op) bool {
 
 	hasIt := map[string]bool{}
 	for _, o := range r.opsOfKey[write.Key] {
-		if o.isRead() && o.Return > misses[0].Call {
+		if o.isRead() && o.Call >= misses[0].Call {
 			hasIt[o.Node] = o.returns(write)
 		}
 	}
