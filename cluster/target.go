@@ -272,7 +272,14 @@ type LocalReader interface {
 // A Digest is a hash of a replica's state. It is equal on replicas that have applied the same entries of their log.
 type Digest struct {
 	Applied uint64 // index of the last applied entry
-	SHA256  string
+	// Compacted is the index at which the hashed history begins, if a compaction does not advance Applied.
+	Compacted uint64
+	SHA256    string
+}
+
+// IsComparableTo reports whether two correct replicas with these digests must have the same hash.
+func (d Digest) IsComparableTo(other Digest) bool {
+	return d.Applied == other.Applied && d.Compacted == other.Compacted
 }
 
 // ClientAddr returns the client address of t on n, or "" if t is not a [Server].

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -70,6 +71,9 @@ func pollDigests(ctx context.Context, nodes []*cluster.Node) digestPoll {
 
 	for _, n := range nodes {
 		shards, err := fetchDigests(ctx, n)
+		if err == nil {
+			err = checkCompactions(shards, earlierBySet[n.Set()])
+		}
 		if err != nil {
 			poll.events = append(poll.events, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()})
 			poll.isAtOneIndex = false
@@ -85,6 +89,19 @@ func pollDigests(ctx context.Context, nodes []*cluster.Node) digestPoll {
 		earlierBySet[n.Set()] = append(earlierBySet[n.Set()], shards)
 	}
 	return poll
+}
+
+// checkCompactions returns an error if a node's hashes cover another part of the history than those of other nodes. A
+// run records no such hash, because it would look like a difference.
+func checkCompactions(shards []cluster.Digest, others [][]cluster.Digest) error {
+	for _, other := range others {
+		for i := range min(len(shards), len(other)) {
+			if own, theirs := shards[i].Compacted, other[i].Compacted; own != theirs {
+				return fmt.Errorf("it has compacted its history up to %d, and another node up to %d", own, theirs)
+			}
+		}
+	}
+	return nil
 }
 
 // compare takes the digests of two nodes, one for each shard.

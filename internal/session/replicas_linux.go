@@ -127,7 +127,7 @@ func (m *replicaMatcher) add(node int, shards []cluster.Digest) {
 		now := shardDigest{node, shard, d}
 		for _, before := range m.digests {
 			switch {
-			case before.node == node || before.shard != shard || before.Applied != d.Applied:
+			case before.node == node || before.shard != shard || !before.IsComparableTo(d):
 			case before.SHA256 == d.SHA256:
 				mergeGroups(m.groups[shard], before.node, node)
 			case m.mismatch == nil:

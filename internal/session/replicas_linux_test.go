@@ -39,6 +39,25 @@ func TestReplicaStateHashesAreComparedOnlyAtTheSameLogIndex(t *testing.T) {
 	}
 }
 
+func TestHashesFromDifferentCompactionsAreNotCompared(t *testing.T) {
+	before := []cluster.Digest{{Applied: 755, Compacted: 744, SHA256: "a"}}
+	after := []cluster.Digest{{Applied: 755, Compacted: 747, SHA256: "b"}}
+
+	m := replicaMatcher{numNodes: 2}
+	m.add(0, before)
+	m.add(1, after)
+	if m.mismatch != nil || m.allEqual() {
+		t.Errorf("under load: equal %v, differ %v; want neither", m.allEqual(), m.mismatch)
+	}
+
+	if checkCompactions(after, [][]cluster.Digest{before}) == nil {
+		t.Error("at the end, both hashes would be recorded")
+	}
+	if err := checkCompactions(after, [][]cluster.Digest{after}); err != nil {
+		t.Errorf("after the same compaction: %v", err)
+	}
+}
+
 func TestLaggingHashCountsOnlyBetweenNodesThatNeverMatch(t *testing.T) {
 	m := replicaMatcher{numNodes: 3, hashMayLag: true}
 	for _, tt := range []struct {

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -49,8 +50,7 @@ type Server struct {
 	memberNames map[uint64]string // member names, keyed by member ID
 	everStarted map[string]bool   // the nodes that have been started at least once
 	// joinClusterFlags holds, by node name, the value of --initial-cluster for the next start of a new member.
-	joinClusterFlags     map[string]string
-	maxCompactedRevision int64 // the highest compacted revision that Digests has seen
+	joinClusterFlags map[string]string
 }
 
 // NewStatusServer returns a Server that only queries the status of a program that speaks etcd's protocol on port.
@@ -305,16 +305,13 @@ func (s *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	if err != nil {
 		return nil, normalizeTimeout(err)
 	}
-	s.mu.Lock()
-	s.maxCompactedRevision = max(s.maxCompactedRevision, h.GetCompactRevision())
-	behind := max(h.GetCompactRevision(), 0) < s.maxCompactedRevision
-	s.mu.Unlock()
-	if behind { // This node's hash covers more history than the other nodes' hashes, so they cannot be compared.
-		return nil, errors.New("the node has not applied the latest compaction")
-	}
 	revision := h.GetHashRevision()
 	if revision == 0 { // etcd 3.5 does not report the hash's revision.
 		revision = h.GetHeader().GetRevision()
 	}
-	return []cluster.Digest{{Applied: uint64(revision), SHA256: fmt.Sprintf("crc32 %08x from revision %d on", h.GetHash(), h.GetCompactRevision())}}, nil
+	return []cluster.Digest{{
+		Applied:   uint64(revision),
+		Compacted: uint64(max(h.GetCompactRevision(), 0)),
+		SHA256:    fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, h.GetHash()))),
+	}}, nil
 }

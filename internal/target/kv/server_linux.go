@@ -430,7 +430,7 @@ func (server *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.D
 	}
 	var out []cluster.Digest
 	for _, shardHash := range st.Shards {
-		out = append(out, cluster.Digest(shardHash))
+		out = append(out, cluster.Digest{Applied: shardHash.Applied, SHA256: shardHash.SHA256})
 	}
 	return out, nil
 }

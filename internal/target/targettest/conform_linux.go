@@ -128,7 +128,7 @@ func CheckFailover(t *testing.T, c *cluster.Cluster) {
 		must(t, errors.Join(err1, err2))
 		if slices.Equal(a, b) {
 			i++
-		} else if a[0].Applied == b[0].Applied { // If the applied indexes differ, one replica is still catching up.
+		} else if a[0].IsComparableTo(b[0]) { // Otherwise one replica is still catching up.
 			t.Fatalf("replicas differ: %v, %v", a, b)
 		}
 	}
