@@ -20,11 +20,17 @@ func causesToAvoid(known *search.Findings, number int) []search.Cause {
 	return known.Causes()
 }
 
+// avoidsBySettings reports whether a run leaves out the settings that a cause needs, and not its faults. If it needs
+// both, the runs take turns.
+func avoidsBySettings(cause search.Cause, number int) bool {
+	return cause.Needs == nil || (len(cause.DistinctiveSettings()) > 0 && number%2 == 0)
+}
+
 // steerPlans returns a run's plans without those that have one of the faults or actions that a known failure needs.
 // Successive runs leave out each of them in turn. It keeps the plans if none would remain.
 func steerPlans(known *search.Findings, number int, like search.Case, plans []Plan) []Plan {
 	for _, cause := range causesToAvoid(known, number) {
-		if cause.Needs == nil {
+		if avoidsBySettings(cause, number) {
 			continue
 		}
 
@@ -41,12 +47,12 @@ func steerPlans(known *search.Findings, number int, like search.Case, plans []Pl
 	return plans
 }
 
-// steerSettings changes a case that has all the settings of a known failure that needs no fault. It removes so many of
-// them that another failure with the same symptom counts as new. Successive runs begin with each of them in turn.
+// steerSettings changes a case that has all the distinctive settings of a known failure. It removes so many of them that
+// another failure with the same symptom counts as new. Successive runs begin with each of them in turn.
 func steerSettings(known *search.Findings, number int, c search.Case) search.Case {
 	for _, cause := range causesToAvoid(known, number) {
-		needed := cause.Settings
-		if cause.Needs != nil || len(needed) == 0 || c.CountSettings(needed) < len(needed) {
+		needed := cause.DistinctiveSettings()
+		if !avoidsBySettings(cause, number) || len(needed) == 0 || c.CountSettings(needed) < len(needed) {
 			continue
 		}
 

@@ -63,6 +63,24 @@ func TestMostRunsLeaveOutSoManySettingsOfAFailureThatAnotherOneCountsAsNew(t *te
 	}
 }
 
+func TestRunsTakeTurnsInLeavingOutTheFeaturesAndTheFaultsOfAFailure(t *testing.T) {
+	settings := []search.Setting{{"target.config.a=1"}, {"workload.b=1"}}
+	known := &search.Findings{Violations: []search.Finding{
+		{Cause: search.Cause{Needs: []string{"store.compact"}, Settings: settings}},
+	}}
+	like := search.Case{Settings: settings}
+	plans := []Plan{{Faults: []search.Fault{{Kind: "store.compact"}}}, {Faults: []search.Fault{{Kind: "net.delay"}}}}
+
+	var got []string
+	for number := range 2 {
+		numPlans := len(steerPlans(known, number, like, plans))
+		got = append(got, fmt.Sprint(numPlans, steerSettings(known, number, like).Settings))
+	}
+	if want := []string{"2 [[target.config.a=1]]", fmt.Sprint(1, settings)}; !slices.Equal(got, want) {
+		t.Errorf("the runs have the plans and settings %v, want %v", got, want)
+	}
+}
+
 func TestStrictModelIsKeptForTheLastPlanUntilItHasANote(t *testing.T) {
 	notes := []search.Note{{Finding: search.Finding{Model: &search.ModelCheck{RequiredModel: "synced"}}}}
 	strict := Plan{Faults: []search.Fault{{Kind: "power.loss", Params: search.StrictModelParam}}}

@@ -104,10 +104,20 @@ func (c Cause) outline() Case {
 	return outline
 }
 
-// IsSuspectedIn reports whether a case has at least half of the settings that the cause needs. It need not have all,
+// DistinctiveSettings returns the needed settings that tell the cause from others. For a cause with faults, those are
+// only the workload's features, because a longer fault can often replace a setting of the store.
+func (c Cause) DistinctiveSettings() []Setting {
+	if c.Needs == nil {
+		return c.Settings
+	}
+	return c.features()
+}
+
+// IsSuspectedIn reports whether a case has at least half of the cause's distinctive settings. It need not have all,
 // because another setting or a fault can often stand in for one, as an operator's compaction does for the load's.
 func (c Cause) IsSuspectedIn(other Case) bool {
-	return 2*other.CountSettings(c.Settings) >= len(c.Settings)
+	needed := c.DistinctiveSettings()
+	return 2*other.CountSettings(needed) >= len(needed)
 }
 
 // symptoms returns the symptoms of a finding. An older report has only the kind.

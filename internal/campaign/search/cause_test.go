@@ -51,6 +51,7 @@ func (s buggyStore) Run(_ context.Context, r Round) (run.Result, error) {
 type faultList struct {
 	Lab
 	faults   []Fault
+	settings []Setting // of each run
 	started  int
 	findings Findings
 }
@@ -64,7 +65,7 @@ func (l *faultList) Next(int) *Job {
 		return nil
 	}
 
-	c := Case{Nodes: NumberedLayout(1), Faults: []Fault{l.faults[l.started]}}
+	c := Case{Nodes: NumberedLayout(1), Settings: l.settings, Faults: []Fault{l.faults[l.started]}}
 	job := &Job{Round: l.Round(c, 1, l.started)}
 	job.RecordResult = func(o RunResult) (bool, error) {
 		if o.Kept {

@@ -228,9 +228,14 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		err = nil
 	}
 	err = errors.Join(err, r.writeScenario(name))
-	all.moveUnconfirmedTo(r.finding)
-	l.Logf("%s: %s", r.finding.File, r.finding.failureRateText())
-	return err
+	kept, mergeErr := all.mergeLatestViolation()
+	all.moveUnconfirmedTo(kept)
+	if kept == r.finding {
+		l.Logf("%s: %s", kept.File, kept.failureRateText())
+	} else {
+		l.Logf("%s: counted under %s, which needs the same features of the workload", filepath.Base(f.Run), kept.File)
+	}
+	return errors.Join(err, mergeErr)
 }
 
 // keepUnrepeatedProof records a violation that none of the given number of ordinary runs has repeated. Its scenario

@@ -311,5 +311,7 @@ func (s *shrinker) writeScenario(name string) (err error) {
 	if len(f.PrefixFailureRates) == 0 {
 		return nil
 	}
-	return run.WriteFile(strings.TrimSuffix(f.File, ".yaml")+".svg", []byte(newFailureRateChart(f).SVG()))
+	return run.WriteFile(f.chartFile(), []byte(newFailureRateChart(f).SVG()))
 }
+
+func (f *Finding) chartFile() string { return strings.TrimSuffix(f.File, ".yaml") + ".svg" }

@@ -1,0 +1,54 @@
+package search
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// A storeWithConditions is a buggyStore whose bugs show only with certain settings.
+type storeWithConditions struct {
+	buggyStore
+	needs map[Fault][]Setting
+}
+
+func (s storeWithConditions) Run(ctx context.Context, r Round) (run.Result, error) {
+	r.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(f Fault) bool {
+		return r.CountSettings(s.needs[f]) < len(s.needs[f])
+	})
+	return s.buggyStore.Run(ctx, r)
+}
+
+func TestFindingsThatNeedTheSameTwoFeaturesAreOne(t *testing.T) {
+	a, b, c := Setting{"workload.a=1"}, Setting{"workload.b=1"}, Setting{"workload.c=1"}
+	ofStore := Setting{"target.config.d=1"}
+	bugs := map[Fault]run.Result{kill: violationOf("stale read"), plainPowerLoss: violationOf("lost append")}
+
+	for name, tt := range map[string]struct {
+		first, second []Setting
+		isOneCause    bool
+	}{
+		"two features":                       {[]Setting{a, b}, []Setting{a, b, c}, true},
+		"one feature":                        {[]Setting{a, b}, []Setting{a, c}, false},
+		"a feature and a setting of a store": {[]Setting{a, ofStore}, []Setting{a, ofStore}, false},
+	} {
+		l := collecting()
+		l.settings = []Setting{a, b, c, ofStore}
+		l.ShrinkTimeout = time.Hour
+		l.Tries = 1
+		store := storeWithConditions{buggyStore{bugs: bugs}, map[Fault][]Setting{kill: tt.first, plainPowerLoss: tt.second}}
+		found := l.searchOn(t, store, kill, plainPowerLoss).Violations
+
+		_, err := os.Stat(filepath.Join(l.Dir, "found-2.yaml"))
+		hasSecond := len(found) == 2 && err == nil
+		hasBoth := len(found) == 1 && err != nil && len(found[0].Cause.Symptoms) == 2 && len(found[0].Cause.Repeats) == 1
+		if hasBoth != tt.isOneCause || hasSecond == tt.isOneCause {
+			t.Errorf("%s: got %+v, and for the second scenario %v", name, found, err)
+		}
+	}
+}
