@@ -42,7 +42,8 @@ func TestSlowFsyncsAreReportedAsFractionOfTimeStalled(t *testing.T) {
 func TestDiskStallMeasurementReturnsWhenContextEnds(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
-	if got, err := StartProbe(ctx, t.TempDir(), FsyncProbeInterval).MeasureDiskStalls(ctx); err != nil || got.Longest <= 0 {
+	probe := StartProbe(ctx, t.TempDir(), FsyncProbeInterval)
+	if got, err := probe.MeasureDiskStalls(ctx); err != nil || got.Longest <= 0 {
 		t.Errorf("Stalls = %+v, %v; want some waits", got, err)
 	}
 	if _, err := StartProbe(ctx, "/nowhere", FsyncProbeInterval).MeasureDiskStalls(ctx); err == nil {

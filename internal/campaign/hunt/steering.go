@@ -47,8 +47,8 @@ func steerPlans(known *search.Findings, number int, like search.Case, plans []Pl
 	return plans
 }
 
-// steerSettings changes a case that has all the distinctive settings of a known failure. It removes so many of them that
-// another failure with the same symptom counts as new. Successive runs begin with each of them in turn.
+// steerSettings changes a case that has all the distinctive settings of a known failure. It removes so many of them
+// that another failure with the same symptom counts as new. Successive runs begin with each of them in turn.
 func steerSettings(known *search.Findings, number int, c search.Case) search.Case {
 	for _, cause := range causesToAvoid(known, number) {
 		needed := cause.DistinctiveSettings()

@@ -41,7 +41,8 @@ func TestFindingsThatNeedTheSameTwoFeaturesAreOne(t *testing.T) {
 		l.settings = []Setting{a, b, c, ofStore}
 		l.ShrinkTimeout = time.Hour
 		l.Tries = 1
-		store := storeWithConditions{buggyStore{bugs: bugs}, map[Fault][]Setting{kill: tt.first, plainPowerLoss: tt.second}}
+		needs := map[Fault][]Setting{kill: tt.first, plainPowerLoss: tt.second}
+		store := storeWithConditions{buggyStore{bugs: bugs}, needs}
 		found := l.searchOn(t, store, kill, plainPowerLoss).Violations
 
 		_, err := os.Stat(filepath.Join(l.Dir, "found-2.yaml"))
