@@ -47,7 +47,8 @@ func TestFindingsThatNeedTheSameTwoFeaturesAreOne(t *testing.T) {
 
 		_, err := os.Stat(filepath.Join(l.Dir, "found-2.yaml"))
 		hasSecond := len(found) == 2 && err == nil
-		hasBoth := len(found) == 1 && err != nil && len(found[0].Cause.Symptoms) == 2 && len(found[0].Cause.Repeats) == 1
+		first := found[0].Cause
+		hasBoth := len(found) == 1 && err != nil && len(first.Symptoms) == 2 && len(first.Repeats) == 1
 		if hasBoth != tt.isOneCause || hasSecond == tt.isOneCause {
 			t.Errorf("%s: got %+v, and for the second scenario %v", name, found, err)
 		}
