@@ -1,6 +1,7 @@
 package sysmon
 
 import (
+	"errors"
 	"runtime"
 	"testing"
 	"time"
@@ -80,8 +81,11 @@ func TestDemoteGivesARealTimeSysmonItsTimerSlack(t *testing.T) {
 	if !ok {
 		t.Fatal("no monitor thread")
 	}
-	if err := unix.SchedSetAttr(tid, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0); err != nil {
-		t.Skipf("needs leave to have real-time priority: %v", err)
+	switch err := unix.SchedSetAttr(tid, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}, 0); {
+	case errors.Is(err, unix.EPERM):
+		t.Skip("needs leave to have real-time priority")
+	case err != nil:
+		t.Fatal(err)
 	}
 	defer setSlack(tid, 0)
 
