@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"brownout/internal/sys/proc"
 )
 
 // recipeTools replace the programs that a recipe calls. The fake brownout exits with the code in the file "code". If
@@ -20,7 +24,7 @@ var recipeTools = map[string]string{
 for out; do :; done
 mkdir -p "$out"
 ls "$out" >resumed
-save() { sleep 0.1; echo saved | tee "$out/summary.md" >saved; exit "$(cat code)"; }
+save() { sleep 0.1; echo saved >"$out/summary.md"; exit "$(cat code)"; }
 trap 'trap "" INT TERM; save' INT TERM
 echo yes >started
 [ "$(cat code)" = 130 ] || save
@@ -182,6 +186,9 @@ func (r recipe) start(t *testing.T, code int) (job fakeCIJob, cmd *exec.Cmd, end
 	for _, variable := range r.env {
 		cmd.Env = append(cmd.Env, strings.ReplaceAll(variable, "$JOB", job.dir))
 	}
+	if r.isLauncherOnly { // Wait then lasts until every process of the job has closed this pipe.
+		cmd.Stdout = io.Discard
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -195,6 +202,17 @@ func (r recipe) start(t *testing.T, code int) (job fakeCIJob, cmd *exec.Cmd, end
 	return job, cmd, ended
 }
 
+// awaitSleep waits until a process waits for its child, or has ended. On a busy host, the child may run before its
+// parent has returned from fork. Until then, timeout(1) does not know the child, and passes no signal on.
+func awaitSleep(pid int) {
+	for {
+		if state, err := proc.State(pid); err != nil || state == 'S' {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
+
 func TestEachRecipeSavesItsResultsWhenItIsCancelled(t *testing.T) {
 	for _, r := range recipesOfTheManual(t) {
 		t.Run(r.name, func(t *testing.T) {
@@ -205,6 +223,7 @@ func TestEachRecipeSavesItsResultsWhenItIsCancelled(t *testing.T) {
 			}
 
 			pid := cmd.Process.Pid
+			awaitSleep(pid)
 			if r.signalsGroup {
 				pid = -pid
 			}
@@ -212,9 +231,6 @@ func TestEachRecipeSavesItsResultsWhenItIsCancelled(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-ended
-			if r.isLauncherOnly {
-				awaitFileContains(nil, filepath.Join(job.dir, "saved"), "saved")
-			}
 
 			if job.readFile(r.results+"/summary.md") != "saved\n" {
 				t.Error("the job ended without its results")
