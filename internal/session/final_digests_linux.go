@@ -2,7 +2,7 @@ package session
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
@@ -65,43 +65,67 @@ func awaitNextDigestPoll(ctx context.Context) bool {
 	}
 }
 
+// A digestReply is a replica's answer to one poll.
+type digestReply struct {
+	node, replicaSet string
+	shards           []cluster.Digest
+	err              error
+}
+
 func pollDigests(ctx context.Context, nodes []*cluster.Node) digestPoll {
+	var replies []digestReply
+	for _, n := range nodes {
+		shards, err := fetchDigests(ctx, n)
+		replies = append(replies, digestReply{n.Name(), n.Set(), shards, err})
+	}
+	return newDigestPoll(replies)
+}
+
+// errOtherCompaction replaces a hash that covers another part of the history than those of most nodes. A run records no
+// such hash, because it would look like a difference.
+var errOtherCompaction = errors.New("it has compacted its history to another point than the other nodes")
+
+func newDigestPoll(replies []digestReply) digestPoll {
 	poll := digestPoll{isAtOneIndex: true}
 	earlierBySet := map[string][][]cluster.Digest{}
 
-	for _, n := range nodes {
-		shards, err := fetchDigests(ctx, n)
-		if err == nil {
-			err = checkCompactions(shards, earlierBySet[n.Set()])
+	for _, r := range replies {
+		if r.err == nil && !r.isCompactedLike(mostCommonCompaction(replies, r.replicaSet)) {
+			r.err = errOtherCompaction
 		}
-		if err != nil {
-			poll.events = append(poll.events, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()})
+		if r.err != nil {
+			poll.events = append(poll.events, run.Event{Type: run.ReplicaState, Node: r.node, Text: r.err.Error()})
 			poll.isAtOneIndex = false
 			continue
 		}
 
-		for i, digest := range shards {
-			poll.events = append(poll.events, newReplicaStateEvent(n.Name(), digest, i, len(shards)))
+		for i, digest := range r.shards {
+			poll.events = append(poll.events, newReplicaStateEvent(r.node, digest, i, len(r.shards)))
 		}
-		for _, earlier := range earlierBySet[n.Set()] {
-			poll.compare(earlier, shards)
+		for _, earlier := range earlierBySet[r.replicaSet] {
+			poll.compare(earlier, r.shards)
 		}
-		earlierBySet[n.Set()] = append(earlierBySet[n.Set()], shards)
+		earlierBySet[r.replicaSet] = append(earlierBySet[r.replicaSet], r.shards)
 	}
 	return poll
 }
 
-// checkCompactions returns an error if a node's hashes cover another part of the history than those of other nodes. A
-// run records no such hash, because it would look like a difference.
-func checkCompactions(shards []cluster.Digest, others [][]cluster.Digest) error {
-	for _, other := range others {
-		for i := range min(len(shards), len(other)) {
-			if own, theirs := shards[i].Compacted, other[i].Compacted; own != theirs {
-				return fmt.Errorf("it has compacted its history up to %d, and another node up to %d", own, theirs)
-			}
+// mostCommonCompaction returns the reply of a replica set that the most replies can be compared with.
+func mostCommonCompaction(replies []digestReply, replicaSet string) digestReply {
+	isExcluded := func(r digestReply) bool { return r.err != nil || r.replicaSet != replicaSet }
+	replies = slices.DeleteFunc(slices.Clone(replies), isExcluded)
+
+	countOthers := func(r digestReply) int { return len(slices.DeleteFunc(slices.Clone(replies), r.isCompactedLike)) }
+	return slices.MinFunc(replies, func(a, b digestReply) int { return countOthers(a) - countOthers(b) })
+}
+
+func (r digestReply) isCompactedLike(other digestReply) bool {
+	for i := range min(len(r.shards), len(other.shards)) {
+		if r.shards[i].Compacted != other.shards[i].Compacted {
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
 // compare takes the digests of two nodes, one for each shard.

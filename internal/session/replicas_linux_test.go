@@ -50,11 +50,30 @@ func TestHashesFromDifferentCompactionsAreNotCompared(t *testing.T) {
 		t.Errorf("under load: equal %v, differ %v; want neither", m.allEqual(), m.mismatch)
 	}
 
-	if checkCompactions(after, [][]cluster.Digest{before}) == nil {
-		t.Error("at the end, both hashes would be recorded")
+	poll := newDigestPoll([]digestReply{{shards: before}, {shards: after}})
+	if poll.hasMismatch || poll.isAtOneIndex {
+		t.Errorf("at the end: got %+v; want no comparison", poll)
 	}
-	if err := checkCompactions(after, [][]cluster.Digest{after}); err != nil {
-		t.Errorf("after the same compaction: %v", err)
+}
+
+func TestNodeWithAnotherCompactionHidesNoDifferenceBetweenTheOthers(t *testing.T) {
+	replies := []digestReply{
+		{node: "lagging", shards: []cluster.Digest{{Applied: 755, Compacted: 744, SHA256: "a"}}},
+		{node: "correct", shards: []cluster.Digest{{Applied: 755, Compacted: 747, SHA256: "b"}}},
+		{node: "diverged", shards: []cluster.Digest{{Applied: 755, Compacted: 747, SHA256: "c"}}},
+	}
+	for range replies {
+		replies = append(replies[1:], replies[0])
+
+		poll := newDigestPoll(replies)
+		if !poll.hasMismatch {
+			t.Errorf("%s is asked first: no mismatch", replies[0].node)
+		}
+		for _, e := range poll.events {
+			if isLeftOut := e.Text == errOtherCompaction.Error(); isLeftOut != (e.Node == "lagging") {
+				t.Errorf("%s is asked first: got %+v", replies[0].node, e)
+			}
+		}
 	}
 }
 
