@@ -216,26 +216,38 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		st.Reproduced = true
 		return l.AddFailedRecovery(all, st, r.smallest, findingSeed)
 	}
-	name := fmt.Sprint("found-", len(all.Violations)+1)
-	all.Violations = append(all.Violations, f.Finding)
-	r.finding = &all.Violations[len(all.Violations)-1]
-	if err := r.writeScenario(name); err != nil {
+	return r.addViolation(ctx, all)
+}
+
+// addViolation records the reproduced failure as a violation, and shrinks it. If that shows it to repeat an earlier
+// violation, it is counted there instead.
+func (s *shrinker) addViolation(ctx context.Context, all *Findings) error {
+	index := len(all.Violations)
+	name := fmt.Sprint("found-", index+1)
+	all.Violations = append(all.Violations, *s.finding)
+	s.finding = &all.Violations[index]
+	s.earlier = all.Violations[:index]
+	if err := s.writeScenario(name); err != nil {
 		return err
 	}
-	l.search.Store()
-	err := r.shrinkAndMeasure(ctx)
-	if isTimeout(err) || errors.Is(err, errInconclusiveRuns) { // The finding stands, and the search can go on.
+	s.search.Store()
+
+	err := s.shrinkAndMeasure(ctx)
+	if isTimeout(err) || errors.Is(err, errInconclusiveRuns) || errors.Is(err, errKnownCause) { // The search can go on.
 		err = nil
 	}
-	err = errors.Join(err, r.writeScenario(name))
-	kept, mergeErr := all.mergeLatestViolation()
-	all.moveUnconfirmedTo(kept)
-	if kept == r.finding {
-		l.Logf("%s: %s", kept.File, kept.failureRateText())
-	} else {
-		l.Logf("%s: counted under %s, which needs the same features of the workload", filepath.Base(f.Run), kept.File)
+
+	if same := s.findSameCause(s.smallest); same != nil {
+		err = errors.Join(err, s.countUnder(same))
+		all.Violations = s.earlier
+		all.moveUnconfirmedTo(same)
+		return err
 	}
-	return errors.Join(err, mergeErr)
+
+	err = errors.Join(err, s.writeScenario(name))
+	all.moveUnconfirmedTo(s.finding)
+	s.Logf("%s: %s", s.finding.File, s.finding.failureRateText())
+	return err
 }
 
 // keepUnrepeatedProof records a violation that none of the given number of ordinary runs has repeated. Its scenario

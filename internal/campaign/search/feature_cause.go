@@ -2,8 +2,8 @@ package search
 
 import (
 	"errors"
-	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -23,29 +23,38 @@ func (c Cause) features() []Setting {
 	})
 }
 
-// sharesFeaturesWith reports whether two shrunk findings are both wrong data from the same kind of request.
-func (f *Finding) sharesFeaturesWith(other *Finding) bool {
-	shared := Case{Settings: f.Cause.features()}.CountSettings(other.Cause.features())
-	return f.Property == Safety && other.Property == Safety && shared >= minSharedFeatures
+// findSameCause returns the earlier violation that is wrong data from the same kind of request as c, or nil. c is a
+// step in shrinking the finding.
+func (s *shrinker) findSameCause(c Case) *Finding {
+	needed := Case{Settings: c.neededSettings}
+	for i, earlier := range s.earlier {
+		shared := needed.CountSettings(earlier.Cause.features())
+		if s.finding.Property == Safety && earlier.Property == Safety && shared >= minSharedFeatures {
+			return &s.earlier[i]
+		}
+	}
+	return nil
 }
 
-// mergeLatestViolation counts the latest violation under an earlier one that needs the same features, and removes its
-// files. It returns the finding that remains.
-func (f *Findings) mergeLatestViolation() (*Finding, error) {
-	last := len(f.Violations) - 1
-	latest := f.Violations[last]
-	i := slices.IndexFunc(f.Violations[:last], func(v Finding) bool { return v.sharesFeaturesWith(&latest) })
-	if i < 0 {
-		return &f.Violations[last], nil
-	}
+var errKnownCause = errors.New("an earlier finding needs the same features")
 
-	f.Violations = f.Violations[:last]
-	earlier := &f.Violations[i]
-	earlier.Cause.Symptoms = appendNew(earlier.symptoms(), latest.symptoms()...)
-	earlier.Cause.Repeats = append(earlier.Cause.Repeats, latest.Run)
-
-	if err := os.Remove(latest.chartFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return earlier, err
+// stopAtKnownCause makes shrinking end with errKnownCause as soon as the finding turns out to repeat an earlier one.
+func (s *shrinker) stopAtKnownCause(fails FailFunc) FailFunc {
+	return func(c Case) (bool, error) {
+		if s.findSameCause(c) != nil {
+			return false, errKnownCause
+		}
+		return fails(c)
 	}
-	return earlier, os.Remove(latest.File)
+}
+
+// countUnder turns the finding into a repeat of an earlier one. Its scenario takes the name of its run.
+func (s *shrinker) countUnder(earlier *Finding) error {
+	earlier.Cause.Symptoms = appendNew(earlier.symptoms(), s.finding.symptoms()...)
+	earlier.Cause.Repeats = append(earlier.Cause.Repeats, s.finding.Run)
+
+	removeErr := os.Remove(s.finding.File)
+	writeErr := s.writeScenario(filepath.Base(s.finding.Run))
+	s.Logf("%s: counted under %s, which needs the same features of the workload", s.finding.File, earlier.File)
+	return errors.Join(removeErr, writeErr)
 }

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"bytes"
 	"context"
 	"os"
 	"path/filepath"
@@ -51,6 +52,14 @@ func TestFindingsThatNeedTheSameTwoFeaturesAreOne(t *testing.T) {
 		hasBoth := len(found) == 1 && err != nil && len(first.Symptoms) == 2 && len(first.Repeats) == 1
 		if hasBoth != tt.isOneCause || hasSecond == tt.isOneCause {
 			t.Errorf("%s: got %+v, and for the second scenario %v", name, found, err)
+		}
+		if !hasBoth {
+			continue
+		}
+
+		scenario, err := os.ReadFile(filepath.Join(l.Dir, filepath.Base(first.Repeats[0])+".yaml"))
+		if err != nil || !bytes.Contains(scenario, []byte("The failure rate was not measured")) {
+			t.Errorf("%s: want the repeat's scenario, and no time spent on its rate; got %v\n%s", name, err, scenario)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -33,6 +32,7 @@ const (
 type shrinker struct {
 	*Lab
 	finding   *Finding
+	earlier   []Finding // the violations that the search found before this one
 	startedAt time.Time
 	step      string      // what the current runs are for, as shown in progress messages
 	tries     int         // number of runs so far
@@ -148,7 +148,7 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 		s.beginStep("shrinking the plan")
 		var all []Case
 		stillFails := NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.ParallelRuns()))
-		all, err = Shrink(s.smallest, rejectInconclusive(stillFails))
+		all, err = Shrink(s.smallest, s.stopAtKnownCause(rejectInconclusive(stillFails)))
 		cutShort = isTimeout(err)
 		smallest, rate := all[len(all)-1], FailureRate{}
 		if err == nil || cutShort {
@@ -311,7 +311,5 @@ func (s *shrinker) writeScenario(name string) (err error) {
 	if len(f.PrefixFailureRates) == 0 {
 		return nil
 	}
-	return run.WriteFile(f.chartFile(), []byte(newFailureRateChart(f).SVG()))
+	return run.WriteFile(filepath.Join(s.Dir, name+".svg"), []byte(newFailureRateChart(f).SVG()))
 }
-
-func (f *Finding) chartFile() string { return strings.TrimSuffix(f.File, ".yaml") + ".svg" }
