@@ -11,8 +11,8 @@ import (
 // One bug can corrupt data in ways that different checks notice, after different faults. What stays the same is the
 // kind of request that triggers it, which shrinking finds among the features of the workload.
 
-// minSharedFeatures is the number of needed features that make two findings one. Unrelated bugs often share one, such
-// as deletes.
+// minSharedFeatures is the least number of needed features that can make two findings one. Unrelated bugs often share
+// one, such as deletes.
 const minSharedFeatures = 2
 
 // features returns those of the needed settings that change the workload, and not the store.
@@ -23,13 +23,19 @@ func (c Cause) features() []Setting {
 	})
 }
 
-// findSameCause returns the earlier violation that is wrong data from the same kind of request as c, or nil. c is a
-// step in shrinking the finding.
+// findSameCause returns the earlier violation that is wrong data from the same kind of request as c, or nil. That is so
+// if one of the two needs all the features that the other needs. c is a step in shrinking the finding.
 func (s *shrinker) findSameCause(c Case) *Finding {
-	needed := Case{Settings: c.neededSettings}
+	features := Cause{Settings: c.neededSettings}.features()
 	for i, earlier := range s.earlier {
-		shared := needed.CountSettings(earlier.Cause.features())
-		if s.finding.Property == Safety && earlier.Property == Safety && shared >= minSharedFeatures {
+		shared := Case{Settings: features}.CountSettings(earlier.Cause.features())
+		if s.finding.Property != Safety || earlier.Property != Safety || shared < minSharedFeatures {
+			continue
+		}
+
+		needsAll := shared == len(earlier.Cause.features())
+		needsNoOther := shared == len(features) && c.hasTriedAllSettings
+		if needsAll || needsNoOther {
 			return &s.earlier[i]
 		}
 	}

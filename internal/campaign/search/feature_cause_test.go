@@ -25,21 +25,24 @@ func (s storeWithConditions) Run(ctx context.Context, r Round) (run.Result, erro
 	return s.buggyStore.Run(ctx, r)
 }
 
-func TestFindingsThatNeedTheSameTwoFeaturesAreOne(t *testing.T) {
+func TestFindingsAreOneIfOneNeedsAllTheFeaturesOfTheOther(t *testing.T) {
 	a, b, c := Setting{"workload.a=1"}, Setting{"workload.b=1"}, Setting{"workload.c=1"}
-	ofStore := Setting{"target.config.d=1"}
+	d := Setting{"workload.d=1"}
+	ofStore := Setting{"target.config.e=1"}
 	bugs := map[Fault]run.Result{kill: violationOf("stale read"), plainPowerLoss: violationOf("lost append")}
 
 	for name, tt := range map[string]struct {
 		first, second []Setting
 		isOneCause    bool
 	}{
-		"two features":                       {[]Setting{a, b}, []Setting{a, b, c}, true},
-		"one feature":                        {[]Setting{a, b}, []Setting{a, c}, false},
+		"the second needs more":              {[]Setting{a, b}, []Setting{a, b, c}, true},
+		"the first needs more":               {[]Setting{a, b, c}, []Setting{a, b}, true},
+		"each needs one of its own":          {[]Setting{b, c, d}, []Setting{a, c, d}, false},
+		"one feature":                        {[]Setting{a}, []Setting{a, c}, false},
 		"a feature and a setting of a store": {[]Setting{a, ofStore}, []Setting{a, ofStore}, false},
 	} {
 		l := collecting()
-		l.settings = []Setting{a, b, c, ofStore}
+		l.settings = []Setting{a, b, c, d, ofStore}
 		l.ShrinkTimeout = time.Hour
 		l.Tries = 1
 		needs := map[Fault][]Setting{kill: tt.first, plainPowerLoss: tt.second}
@@ -52,6 +55,9 @@ func TestFindingsThatNeedTheSameTwoFeaturesAreOne(t *testing.T) {
 		hasBoth := len(found) == 1 && err != nil && len(first.Symptoms) == 2 && len(first.Repeats) == 1
 		if hasBoth != tt.isOneCause || hasSecond == tt.isOneCause {
 			t.Errorf("%s: got %+v, and for the second scenario %v", name, found, err)
+		}
+		if hasSecond && found[1].Tries == 0 {
+			t.Errorf("%s: the second finding has no failure rate", name)
 		}
 		if !hasBoth {
 			continue
