@@ -109,7 +109,7 @@ func TestPhantomEventSaysWhyNoWriteExplainsIt(t *testing.T) {
 func TestPhantomEventOfOneWatchDoesNotStopTheCheckOfAnother(t *testing.T) {
 	ops := parseScript(threeWrites + "poll k1:v7@9; watch1 2; poll1 k2:v2@3")
 	_, labels := checkWatches(t, New(Options{}), ops)
-	if want := []string{"phantom event", "missing event"}; !slices.Equal(labels, want) {
+	if want := []string{"phantom event", "missing event at the start"}; !slices.Equal(labels, want) {
 		t.Errorf("anomalies %q, want %q", labels, want)
 	}
 }

@@ -98,7 +98,7 @@ func TestTimedOutWriteThatWasAppliedMustProduceAnEvent(t *testing.T) {
 		{"watch ka 1; put ka v1 =1; put ka v2 =2; poll ka:v2@2", false, true},
 	} {
 		report, labels := checkWatches(t, New(Options{Consecutive: tt.consecutive}), parseTimedScript(tt.script))
-		if slices.Equal(labels, []string{"missing event"}) != tt.missing ||
+		if isMissingEvent(labels) != tt.missing ||
 			(report[1].Verdict == checker.OK) == tt.missing {
 			t.Errorf("%+v: %q, %s", tt, labels, report[1].Why)
 		}

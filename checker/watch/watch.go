@@ -334,9 +334,7 @@ func (c *watchChecker) checkWatch(w *openWatch, log []keyChange) {
 			rest = rest[n:]
 		}
 		if r.progressRevision > 0 && r.progressRevision < w.nextRevision-1 {
-			c.reportAnomaly("progress went back", w,
-				fmt.Sprintf("was notified of progress %d when it needed revision %d next",
-					r.progressRevision, w.nextRevision), w.stepBefore(i), w.responseStep(r))
+			c.reportOldProgress(w, i)
 			return
 		}
 		if r.progressRevision > 0 && !advancePast(i, r.progressRevision, nil) {
@@ -374,6 +372,8 @@ func (c *watchChecker) reportSkipped(w *openWatch, i int, ch *keyChange, got []E
 		label = "early progress"
 		text = fmt.Sprintf("was notified of progress %d before it had received %s",
 			r.progressRevision, describeEvent(ch.Entry))
+	case late == nil && ch.Revision == w.startRevision:
+		label = "missing event at the start"
 	case late == nil:
 	case got[0].Revision == ch.Revision && late != r:
 		label = "split revision"
@@ -403,6 +403,18 @@ func (c *watchChecker) reportOldEvent(w *openWatch, i, n int) {
 			w.nextRevision-1),
 			w.stepBefore(i), w.responseStep(r))
 	}
+}
+
+// reportOldProgress reports that response i notified of a revision that the watch had already passed.
+func (c *watchChecker) reportOldProgress(w *openWatch, i int) {
+	r := &w.responses[i]
+	label := "progress went back"
+	if w.nextRevision == w.startRevision {
+		label = "progress before the start"
+	}
+
+	text := fmt.Sprintf("was notified of progress %d when it needed revision %d next", r.progressRevision, w.nextRevision)
+	c.reportAnomaly(label, w, text, w.stepBefore(i), w.responseStep(r))
 }
 
 // falseCompactionReason returns the reason why a response that reports a compaction is wrong, or "".

@@ -82,7 +82,7 @@ func TestFirstAnomalyOfAWatchIsReportedWithTheWritesAndEventsInvolved(t *testing
 		},
 		{
 			"progress skips an event, and later events arrive", threeWrites + "poll progress:2; poll k2:v2@3",
-			"missing event", "never received put k1 v1 at revision 2",
+			"missing event at the start", "never received put k1 v1 at revision 2",
 			[]string{firstWrite, opened, "client 0 received progress 2"},
 		},
 		{

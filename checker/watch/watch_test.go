@@ -130,11 +130,11 @@ func TestWatchCheckerDetectsEventRevisionAndSnapshotViolations(t *testing.T) {
 		{three + "poll k1:v1@2 k2:v2@3; poll k1:v1@2", "duplicate event", []int64{5, 6}},
 		{three + "poll k1:v1@2 k1:v1@2", "duplicate event", []int64{4, 5}},
 		{three + "poll k1:v1@2; watch 3; poll k1:v1@2", "event before the start", []int64{6, 7}},
-		{three + "poll k1:v1@2; watch 3; poll k1@4", "missing event", []int64{2, 6, 7}},
+		{three + "poll k1:v1@2; watch 3; poll k1@4", "missing event at the start", []int64{2, 6, 7}},
 		{three + "poll progress:3; poll k1:v1@2", "early progress", []int64{1, 4, 5, 6}},
 		{three + "poll k1:v1@2; poll progress:4", "early progress", []int64{2, 5, 6}},
 		{three + "poll k1:v1@2 k2:v2@3; poll progress:2", "progress went back", []int64{5, 6}},
-		{three + "watch 9; poll progress:4", "progress went back", []int64{5, 6}},
+		{three + "watch 9; poll progress:4", "progress before the start", []int64{5, 6}},
 		{three + "poll k1:v2@2", "phantom event", []int64{1, 5}},
 		{three + "poll k1:v1@5", "phantom event", []int64{1, 5}},
 		{three + "poll k2@5", "phantom event", []int64{5}},
@@ -145,13 +145,13 @@ func TestWatchCheckerDetectsEventRevisionAndSnapshotViolations(t *testing.T) {
 		{three + "compact =2; poll compacted:2", "false compaction", []int64{4, 6}},
 		{txn + "poll k1/b@2 k1:v1@2 k1/a:v1@2", "", nil},
 		{txn + "poll k1:v1@2 k1/a:v1@2; poll k1/b@2", "split revision", []int64{1, 2, 3, 4}},
-		{txn + "poll k1:v1@2 k1/b@2", "missing event", []int64{1, 2, 3}},
+		{txn + "poll k1:v1@2 k1/b@2", "missing event at the start", []int64{1, 2, 3}},
 		{"txn k1 v1 =?; watch 2; poll k1:v1@2 k1/a:v1@2", "", nil},
-		{"txn k1 v1 =?; watch 2; poll k1:v1@2 k1/b@2", "missing event", []int64{1, 2, 3}},
+		{"txn k1 v1 =?; watch 2; poll k1:v1@2 k1/b@2", "missing event at the start", []int64{1, 2, 3}},
 		{"put k1 v1 =?; put k1 v2 =2; watch 2; poll k1:v2@2", "", nil},
 		{
 			"delete k1 =?; put k1 v2 =3; watch1 2; poll1 k1@2; watch 2; poll k1:v2@3",
-			"missing event",
+			"missing event at the start",
 			[]int64{1, 4, 5, 6},
 		},
 		{"put k1 v1 =?; watch 2; poll k1:v1@2; poll k1:v1@3", "phantom event", []int64{1, 4}},
@@ -159,7 +159,7 @@ func TestWatchCheckerDetectsEventRevisionAndSnapshotViolations(t *testing.T) {
 		{three + "watch 2 coalesces; poll k1@4", "missing event", []int64{2, 5, 6}},
 		{
 			"put k1 v1 =2; put k2 v2 =3; watch 2 coalesces; poll k2:v2@3; delete k1 =4",
-			"missing event",
+			"missing event at the start",
 			[]int64{1, 3, 4},
 		},
 
@@ -387,7 +387,7 @@ func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 			n++
 		}
 		_, labels := checkWatches(t, New(faultFreeOptions), slices.Delete(ops, polls[n], polls[n]+1))
-		if !slices.Equal(labels, []string{"missing event"}) {
+		if !isMissingEvent(labels) {
 			t.Fatalf("seed %d without response %d: anomalies %q", seed, n, labels)
 		}
 	}
@@ -437,4 +437,9 @@ func BenchmarkWatchCheck(b *testing.B) {
 		}
 		b.ReportMetric(events, "events/op")
 	}
+}
+
+// isMissingEvent reports whether the only anomaly is a missing event, at the start of a watch or later.
+func isMissingEvent(labels []string) bool {
+	return len(labels) == 1 && strings.HasPrefix(labels[0], "missing event")
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"brownout/internal/dev/needs"
@@ -32,7 +33,8 @@ func TestExternalWatchExampleDetectsDroppedEvents(t *testing.T) {
 				t.Fatalf("checks %+v, want the watch's verdict %s", res.Checks, want)
 			}
 			if want == run.Violation &&
-				(watch.Violations[0].Label != "missing event" || res.Guarantee.Verdict != run.GuaranteeBroken) {
+				(!strings.HasPrefix(watch.Violations[0].Label, "missing event") ||
+					res.Guarantee.Verdict != run.GuaranteeBroken) {
 				t.Errorf("violations %+v, guarantee %+v", watch.Violations, res.Guarantee)
 			}
 		})

@@ -41,7 +41,7 @@ var knownBugs = []knownBug{
 	{"etcd-18667", release{"etcd", "3.7.4"}, ""},
 	{"etcd-19179", release{"etcd", "3.5.18"}, ""},
 	{"etcd-20221", release{"etcd", "3.5.22"}, ""},
-	{"etcd-20221-progress", release{"etcd", "3.5.22"}, "progress went back"},
+	{"etcd-20221-progress", release{"etcd", "3.5.22"}, "progress before the start"},
 	{"etcd-20271", release{"etcd", "3.5.23"}, ""},
 	{"etcd-20418", release{"etcd", "3.6.9"}, ""},
 	{"nats-6888", release{"nats", "2.10.23"}, ""},
