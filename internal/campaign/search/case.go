@@ -47,8 +47,7 @@ type Case struct {
 	// ToleratesFollowerLoss is the timeline's key of that name.
 	ToleratesFollowerLoss bool `json:"tolerates_follower_loss,omitempty"`
 
-	neededSettings      []Setting // those that shrinking could not remove
-	hasTriedAllSettings bool      // whether neededSettings is complete
+	neededSettings []Setting // those that shrinking could not remove
 }
 
 // The expectations of a key-value workload.

@@ -139,7 +139,8 @@ func (f *Finding) hasSymptomOf(failure Finding) bool {
 
 // isPossibleIn reports whether a case has what the finding needs. call is the call that the case disturbs.
 func (f *Finding) isPossibleIn(c Case, call string) bool {
-	if len(f.Faults) == 0 {
+	needsOnlySettings := f.Cause.Needs == nil && f.Cause.Settings != nil // A repeat may have shown that.
+	if len(f.Faults) == 0 || needsOnlySettings {
 		return f.Cause.IsSuspectedIn(c)
 	}
 

@@ -47,11 +47,10 @@ func (s buggyStore) Run(_ context.Context, r Round) (run.Result, error) {
 	return res, writeEmptyEvents(r.Dir)
 }
 
-// A faultList is a search that runs each of its faults once.
+// A faultList is a search that runs each of its cases once.
 type faultList struct {
 	Lab
-	faults   []Fault
-	settings []Setting // of each run
+	cases    []Case
 	started  int
 	findings Findings
 }
@@ -61,11 +60,12 @@ func (*faultList) MoveFailure(_, _ string)     {}
 func (*faultList) Store()                      {}
 
 func (l *faultList) Next(int) *Job {
-	if l.started == len(l.faults) {
+	if l.started == len(l.cases) {
 		return nil
 	}
 
-	c := Case{Nodes: NumberedLayout(1), Settings: l.settings, Faults: []Fault{l.faults[l.started]}}
+	c := l.cases[l.started]
+	c.Nodes = NumberedLayout(1)
 	job := &Job{Round: l.Round(c, 1, l.started)}
 	job.RecordResult = func(o RunResult) (bool, error) {
 		if o.Kept {
@@ -86,7 +86,9 @@ func (l *faultList) searchOn(t *testing.T, testbed Testbed, faults ...Fault) Fin
 	l.Like.Nodes = NumberedLayout(1)
 	l.Testbed = testbed
 	l.Log = func(time.Duration, string) {}
-	l.faults = faults
+	for _, f := range faults {
+		l.cases = append(l.cases, Case{Faults: []Fault{f}})
+	}
 
 	l.Start(0)
 	if err := l.RunSearch(t.Context(), l, &l.findings, 1); err != nil {

@@ -8,12 +8,8 @@ import (
 	"strings"
 )
 
-// One bug can corrupt data in ways that different checks notice, after different faults. What stays the same is the
-// kind of request that triggers it, which shrinking finds among the features of the workload.
-
-// minSharedFeatures is the least number of needed features that can make two findings one. Unrelated bugs often share
-// one, such as deletes.
-const minSharedFeatures = 2
+// One bug can show under different settings, and after different faults. What stays the same is the kind of request
+// that triggers it, which shrinking finds among the features of the workload.
 
 // features returns those of the needed settings that change the workload, and not the store.
 func (c Cause) features() []Setting {
@@ -23,26 +19,26 @@ func (c Cause) features() []Setting {
 	})
 }
 
-// findSameCause returns the earlier violation that is wrong data from the same kind of request as c, or nil. That is so
-// if one of the two needs all the features that the other needs. c is a step in shrinking the finding.
+// findSameCause returns the earlier violation that the finding repeats, or nil. Two violations are one if they have a
+// symptom in common, and need a common feature. A crash can damage the data in any way, so both or neither must need
+// one. c is a step in shrinking the finding.
 func (s *shrinker) findSameCause(c Case) *Finding {
-	features := Cause{Settings: c.neededSettings}.features()
-	for i, earlier := range s.earlier {
-		shared := Case{Settings: features}.CountSettings(earlier.Cause.features())
-		if s.finding.Property != Safety || earlier.Property != Safety || shared < minSharedFeatures {
-			continue
-		}
+	var later Cause
+	later.setNeeds(c)
 
-		needsAll := shared == len(earlier.Cause.features())
-		needsNoOther := shared == len(features) && c.hasTriedAllSettings
-		if needsAll || needsNoOther {
-			return &s.earlier[i]
+	for i := range s.earlier {
+		earlier := &s.earlier[i]
+		isShared := func(symptom string) bool { return slices.Contains(earlier.symptoms(), symptom) }
+		sharesSymptom := slices.ContainsFunc(s.finding.symptoms(), isShared)
+		sharesFeature := Case{Settings: later.Settings}.CountSettings(earlier.Cause.features()) > 0
+		if sharesSymptom && sharesFeature && later.needsCrash() == earlier.Cause.needsCrash() {
+			return earlier
 		}
 	}
 	return nil
 }
 
-var errKnownCause = errors.New("an earlier finding needs the same features")
+var errKnownCause = errors.New("the finding repeats an earlier one")
 
 // stopAtKnownCause makes shrinking end with errKnownCause as soon as the finding turns out to repeat an earlier one.
 func (s *shrinker) stopAtKnownCause(fails FailFunc) FailFunc {
@@ -54,13 +50,20 @@ func (s *shrinker) stopAtKnownCause(fails FailFunc) FailFunc {
 	}
 }
 
-// countUnder turns the finding into a repeat of an earlier one. Its scenario takes the name of its run.
+// countUnder turns the finding into a repeat of an earlier one, which then needs only what both have. So it explains
+// the next such failure at once. The repeat's scenario takes the name of its run.
 func (s *shrinker) countUnder(earlier *Finding) error {
 	earlier.Cause.Symptoms = appendNew(earlier.symptoms(), s.finding.symptoms()...)
 	earlier.Cause.Repeats = append(earlier.Cause.Repeats, s.finding.Run)
 
+	isNeedless := func(setting Setting) bool { return !slices.ContainsFunc(s.smallest.Settings, setting.Equal) }
+	earlier.Cause.Settings = slices.DeleteFunc(slices.Clone(earlier.Cause.Settings), isNeedless)
+	if len(s.smallest.Faults) == 0 {
+		earlier.Cause.Needs = nil
+	}
+
 	removeErr := os.Remove(s.finding.File)
 	writeErr := s.writeScenario(filepath.Base(s.finding.Run))
-	s.Logf("%s: counted under %s, which needs the same features of the workload", s.finding.File, earlier.File)
+	s.Logf("%s: counted under %s, which has that symptom and needs the same kind of request", s.finding.File, earlier.File)
 	return errors.Join(removeErr, writeErr)
 }

@@ -1,71 +1,107 @@
 package search
 
 import (
-	"bytes"
 	"context"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"brownout/internal/run"
 )
 
-// A storeWithConditions is a buggyStore whose bugs show only with certain settings.
-type storeWithConditions struct {
-	buggyStore
-	needs map[Fault][]Setting
+// A trigger is one way in which a bug shows: in each run that has all the settings and faults of its case.
+type trigger struct {
+	Case
+	label string
 }
 
-func (s storeWithConditions) Run(ctx context.Context, r Round) (run.Result, error) {
-	r.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(f Fault) bool {
-		return r.CountSettings(s.needs[f]) < len(s.needs[f])
-	})
+// newTrigger takes the settings as letters. An upper-case one is a setting of the store, and any other a feature.
+func newTrigger(label, settings string, faults ...Fault) trigger {
+	t := trigger{Case{Faults: faults}, label}
+	for _, letter := range strings.Split(settings, "") {
+		override := "workload." + letter + "=1"
+		if letter == strings.ToUpper(letter) {
+			override = "target.config." + letter + "=1"
+		}
+		t.Settings = append(t.Settings, Setting{override})
+	}
+	return t
+}
+
+// A storeWithTriggers is a testbed whose runs violate the label of the first trigger that they meet.
+type storeWithTriggers struct {
+	buggyStore
+	triggers []trigger
+}
+
+func (s storeWithTriggers) Run(ctx context.Context, r Round) (run.Result, error) {
+	for _, t := range s.triggers {
+		isMissing := func(f Fault) bool { return !slices.Contains(r.Faults, f) }
+		if r.CountSettings(t.Settings) == len(t.Settings) && !slices.ContainsFunc(t.Faults, isMissing) {
+			return violationOf(t.label), writeEmptyEvents(r.Dir)
+		}
+	}
 	return s.buggyStore.Run(ctx, r)
 }
 
-func TestFindingsAreOneIfOneNeedsAllTheFeaturesOfTheOther(t *testing.T) {
-	a, b, c := Setting{"workload.a=1"}, Setting{"workload.b=1"}, Setting{"workload.c=1"}
-	d := Setting{"workload.d=1"}
-	ofStore := Setting{"target.config.e=1"}
-	bugs := map[Fault]run.Result{kill: violationOf("stale read"), plainPowerLoss: violationOf("lost append")}
+// searchTriggers runs the case of each trigger once.
+func searchTriggers(t *testing.T, triggers ...trigger) *faultList {
+	l := collecting()
+	l.ShrinkTimeout = time.Hour
+	l.Tries = 1
+	for _, each := range triggers {
+		l.cases = append(l.cases, each.Case)
+	}
+
+	l.searchOn(t, storeWithTriggers{triggers: triggers})
+	return l
+}
+
+func TestFindingsWithOneSymptomAreOneIfTheyNeedACommonFeature(t *testing.T) {
+	const stale, lost = "stale read", "lost append"
 
 	for name, tt := range map[string]struct {
-		first, second []Setting
-		isOneCause    bool
+		second trigger
+		want   int
 	}{
-		"the second needs more":              {[]Setting{a, b}, []Setting{a, b, c}, true},
-		"the first needs more":               {[]Setting{a, b, c}, []Setting{a, b}, true},
-		"each needs one of its own":          {[]Setting{b, c, d}, []Setting{a, c, d}, false},
-		"one feature":                        {[]Setting{a}, []Setting{a, c}, false},
-		"a feature and a setting of a store": {[]Setting{a, ofStore}, []Setting{a, ofStore}, false},
+		"a common feature":              {newTrigger(stale, "axy"), 1},
+		"another symptom":               {newTrigger(lost, "abx"), 2},
+		"no common feature":             {newTrigger(stale, "xy"), 2},
+		"a common setting of the store": {newTrigger(stale, "Sx"), 2},
+		"only one needs a crash":        {newTrigger(stale, "ax", kill), 2},
 	} {
-		l := collecting()
-		l.settings = []Setting{a, b, c, d, ofStore}
-		l.ShrinkTimeout = time.Hour
-		l.Tries = 1
-		needs := map[Fault][]Setting{kill: tt.first, plainPowerLoss: tt.second}
-		store := storeWithConditions{buggyStore{bugs: bugs}, needs}
-		found := l.searchOn(t, store, kill, plainPowerLoss).Violations
+		l := searchTriggers(t, newTrigger(stale, "Sabc"), tt.second)
 
-		_, err := os.Stat(filepath.Join(l.Dir, "found-2.yaml"))
-		hasSecond := len(found) == 2 && err == nil
-		first := found[0].Cause
-		hasBoth := len(found) == 1 && err != nil && len(first.Symptoms) == 2 && len(first.Repeats) == 1
-		if hasBoth != tt.isOneCause || hasSecond == tt.isOneCause {
-			t.Errorf("%s: got %+v, and for the second scenario %v", name, found, err)
+		files, _ := filepath.Glob(filepath.Join(l.Dir, "found-*.yaml"))
+		found := l.findings.Violations
+		if len(found) != tt.want || len(files) != tt.want || len(found[0].Cause.Repeats) != 2-tt.want {
+			t.Errorf("%s: got %+v in %q, want %d findings", name, found, files, tt.want)
 		}
-		if hasSecond && found[1].Tries == 0 {
-			t.Errorf("%s: the second finding has no failure rate", name)
-		}
-		if !hasBoth {
-			continue
-		}
+	}
+}
 
-		scenario, err := os.ReadFile(filepath.Join(l.Dir, filepath.Base(first.Repeats[0])+".yaml"))
-		if err != nil || !bytes.Contains(scenario, []byte("The failure rate was not measured")) {
-			t.Errorf("%s: want the repeat's scenario, and no time spent on its rate; got %v\n%s", name, err, scenario)
-		}
+func TestRepeatKeepsItsScenarioAndExplainsTheNextOne(t *testing.T) {
+	const stale = "stale read"
+	compaction := Fault{Kind: "store.compact", Params: "on: all"}
+
+	l := searchTriggers(t, newTrigger(stale, "abc", compaction), newTrigger(stale, "xya"), newTrigger(stale, "az"))
+
+	found := l.findings.Violations
+	if len(found) != 1 || len(found[0].Cause.Repeats) != 2 {
+		t.Fatalf("got %+v, want one finding with two repeats", found)
+	}
+	if c := found[0].Cause; c.Needs != nil || len(c.Settings) != 1 || c.Settings[0][0] != "workload.a=1" {
+		t.Errorf("the cause needs %q and %q, want only the common feature", c.Needs, c.Settings)
+	}
+
+	scenario, err := os.ReadFile(filepath.Join(l.Dir, "run-2.yaml"))
+	if err != nil || !strings.Contains(string(scenario), "The failure rate was not measured") {
+		t.Errorf("want the second run's scenario, and no time spent on its rate; got %v\n%s", err, scenario)
+	}
+	if _, err := os.Stat(filepath.Join(l.Dir, "run-3.yaml")); err == nil {
+		t.Error("the third run was reproduced, although the cause explains it")
 	}
 }

@@ -149,10 +149,9 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	for _, s := range slices.Backward(c.Settings) {
 		if !try(c.WithoutSetting(s)) && failed == nil {
 			c.neededSettings = append([]Setting{s}, c.neededSettings...)
+			steps[len(steps)-1] = c
 		}
 	}
-	c.hasTriedAllSettings = failed == nil
-	steps[len(steps)-1] = c
 	remove(1) // Try again, because an earlier removal may have been rejected wrongly.
 	for i := range c.Faults {
 		for _, simpler := range FaultSimplifications {
