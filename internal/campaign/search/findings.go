@@ -107,7 +107,8 @@ type Finding struct {
 	// StuckReplica is the first replica that stopped following its leader, if that is why the run failed.
 	StuckReplica string `json:"stuck_replica,omitempty"`
 
-	// IsProof is set if the history of Run is not linearizable. That is a violation even if no other run repeats it.
+	// IsProof is set if the history of Run is not linearizable, or violates its isolation level. That is a violation
+	// even if no other run repeats it.
 	IsProof bool `json:"proof,omitempty"`
 
 	IsLabelled bool  `json:"labelled,omitempty"` // see [Outcome.IsLabelled]

@@ -137,6 +137,7 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 		check := res.Checks[failed]
 		o.Kind = check.Name
 		o.Why = check.Why
+		o.IsProof = slices.ContainsFunc(res.Checks, violatesIsolation)
 		if len(check.Violations) > 0 {
 			o.Kind = check.Violations[0].Label
 			o.IsLabelled = true
@@ -146,6 +147,10 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 		o.At = firstEventTime(events, run.ReplicaState)
 	}
 }
+
+// violatesIsolation reports whether a check has found that transactions violate their isolation level. No wait that a
+// search skips can explain that, unlike a message or a write that is still missing at the end.
+func violatesIsolation(c run.Check) bool { return c.Verdict == run.Violation && c.Strongest != "" }
 
 // describeFailure sets the violated property and the time for a run with the verdict Fail.
 func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {

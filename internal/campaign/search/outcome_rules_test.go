@@ -103,6 +103,16 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 			want: Outcome{Broken: Safety, Kind: "lost message", IsLabelled: true, Why: violated.Why, At: 9},
 		},
 		{
+			name: "transactions violate their isolation level",
+			res:  ofChecks(violated, run.Check{Verdict: run.Violation, Strongest: "read committed"}),
+			want: Outcome{Broken: Safety, Kind: "queue", Why: violated.Why, At: AtEnd, IsProof: true},
+		},
+		{
+			name: "transactions keep their isolation level",
+			res:  ofChecks(violated, run.Check{Verdict: run.Pass, Strongest: "serializable"}),
+			want: Outcome{Broken: Safety, Kind: "queue", Why: violated.Why, At: AtEnd},
+		},
+		{
 			name: "a check whose conflict has no time",
 			res:  ofChecks(untimed),
 			want: Outcome{Broken: Safety, Kind: "lost message", IsLabelled: true, Why: violated.Why, At: AtEnd},
