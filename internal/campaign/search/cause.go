@@ -37,6 +37,7 @@ var symptomsByKind = map[string]string{
 	"append in two places": lostWrite,
 	"split brain":          lostWrite,
 	"diverged replica":     lostWrite,
+	"progress went back":   "early progress", // A notification and an event have changed places.
 }
 
 const lostWrite = "lost acknowledged write"

@@ -107,6 +107,7 @@ func TestFailuresWithOneSymptomAreOneFindingWithACount(t *testing.T) {
 		want          int
 	}{
 		"two names of a stale read": {violationOf("stale read"), violationOf("non-monotonic read"), 1},
+		"misplaced notifications":   {violationOf("early progress"), violationOf("progress went back"), 1},
 		"seen beside a loss":        {violationOf("lost append", "stale read"), violationOf("stale read"), 1},
 		"a loss after a stale read": {violationOf("stale read"), violationOf("lost append"), 2},
 		"one panic":                 {crashWith("n1: index 17 out of range"), crashWith("n3: index 5 out of range"), 1},

@@ -19,19 +19,19 @@ func (c Cause) features() []Setting {
 	})
 }
 
-// findSameCause returns the earlier violation that the finding repeats, or nil. Two violations are one if they have a
-// symptom in common, and need a common feature. A crash can damage the data in any way, so both or neither must need
-// one. c is a step in shrinking the finding.
+// findSameCause returns the earlier violation that the finding repeats, or nil. Such a violation has shown the
+// finding's main symptom, and needs one of its features. The finding's other symptoms are no evidence, since its runs
+// can meet the earlier bug too. A crash can damage the data in any way, so both or neither must need one.
+//
+// c is a step in shrinking the finding.
 func (s *shrinker) findSameCause(c Case) *Finding {
 	var later Cause
 	later.setNeeds(c)
 
 	for i := range s.earlier {
 		earlier := &s.earlier[i]
-		isShared := func(symptom string) bool { return slices.Contains(earlier.symptoms(), symptom) }
-		sharesSymptom := slices.ContainsFunc(s.finding.symptoms(), isShared)
 		sharesFeature := Case{Settings: later.Settings}.CountSettings(earlier.Cause.features()) > 0
-		if sharesSymptom && sharesFeature && later.needsCrash() == earlier.Cause.needsCrash() {
+		if earlier.hasSymptomOf(*s.finding) && sharesFeature && later.needsCrash() == earlier.Cause.needsCrash() {
 			return earlier
 		}
 	}
@@ -53,7 +53,6 @@ func (s *shrinker) stopAtKnownCause(fails FailFunc) FailFunc {
 // countUnder turns the finding into a repeat of an earlier one, which then needs only what both have. So it explains
 // the next such failure at once. The repeat's scenario takes the name of its run.
 func (s *shrinker) countUnder(earlier *Finding) error {
-	earlier.Cause.Symptoms = appendNew(earlier.symptoms(), s.finding.symptoms()...)
 	earlier.Cause.Repeats = append(earlier.Cause.Repeats, s.finding.Run)
 
 	isNeedless := func(setting Setting) bool { return !slices.ContainsFunc(s.smallest.Settings, setting.Equal) }

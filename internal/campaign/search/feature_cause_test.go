@@ -83,6 +83,17 @@ func TestFindingsWithOneSymptomAreOneIfTheyNeedACommonFeature(t *testing.T) {
 	}
 }
 
+func TestFindingWhoseRunsAlsoMeetAnEarlierBugIsItsOwn(t *testing.T) {
+	stale := newTrigger("stale read", "a")
+	earlier := Finding{Cause: Cause{Symptoms: []string{stale.label}, Settings: stale.Settings}}
+	later := Finding{Cause: Cause{Symptoms: []string{"phantom event", stale.label}}}
+
+	s := shrinker{finding: &later, earlier: []Finding{earlier}}
+	if s.findSameCause(Case{neededSettings: newTrigger("", "ab").Settings}) != nil {
+		t.Error("the finding counts as a repeat, although the earlier bug never showed its main symptom")
+	}
+}
+
 func TestRepeatKeepsItsScenarioAndExplainsTheNextOne(t *testing.T) {
 	const stale = "stale read"
 	compaction := Fault{Kind: "store.compact", Params: "on: all"}
