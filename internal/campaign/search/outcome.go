@@ -141,7 +141,7 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 		if len(check.Violations) > 0 {
 			o.Kind = check.Violations[0].Label
 			o.IsLabelled = true
-			o.At = firstViolationTime(res.Checks)
+			o.At = timeOfViolation(check, res.Checks)
 		}
 	default:
 		o.At = firstEventTime(events, run.ReplicaState)
@@ -397,9 +397,13 @@ func lastNodeStartTime(events []run.Event, stall run.Progress) int64 {
 	return at
 }
 
-// firstViolationTime returns the time of the earliest violation of any check. A lost write shows only in the final
-// reads, but another check may give an earlier time for it.
-func firstViolationTime(checks []run.Check) int64 {
+// timeOfViolation returns the time of a check's first violation. An earlier one of another kind may have another cause.
+// But a lost write shows only in the final reads, so it takes the earliest time of any check, as an untimed one does.
+func timeOfViolation(violated run.Check, checks []run.Check) int64 {
+	if at := violated.Violations[0].At; at > 0 && violated.Reason != run.WriteLost {
+		return at
+	}
+
 	first := int64(AtEnd)
 	for _, c := range checks {
 		for _, v := range c.Violations {

@@ -71,6 +71,9 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 	withConflicts := violated
 	withConflicts.Violations = []run.Conflict{{Label: "lost message"}, {Label: "duplicate", At: 9}}
 	earlier := run.Check{Verdict: run.Violation, Violations: []run.Conflict{{At: 1}, {At: 30}}}
+	late := run.Check{Verdict: run.Violation, Violations: []run.Conflict{{Label: "revision fell", At: 20}}}
+	lateLoss := late
+	lateLoss.Reason = run.WriteLost
 	untimed := violated
 	untimed.Violations = withConflicts.Violations[:1]
 	ofChecks := func(checks ...run.Check) run.Result { return run.Result{Verdict: run.Violation, Checks: checks} }
@@ -121,6 +124,16 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 			name: "another check shows the violation earlier",
 			res:  ofChecks(withConflicts, earlier),
 			want: Outcome{Broken: Safety, Kind: "lost message", IsLabelled: true, Why: violated.Why, At: 1},
+		},
+		{
+			name: "another anomaly comes before one with a time",
+			res:  ofChecks(late, earlier),
+			want: Outcome{Broken: Safety, Kind: "revision fell", IsLabelled: true, At: 20},
+		},
+		{
+			name: "another anomaly comes before the final reads show a loss",
+			res:  ofChecks(lateLoss, earlier),
+			want: Outcome{Broken: Safety, Kind: "revision fell", IsLabelled: true, At: 1},
 		},
 		{
 			name: "a check command fails",
