@@ -413,7 +413,8 @@ func (c *watchChecker) reportOldProgress(w *openWatch, i int) {
 		label = "progress before the start"
 	}
 
-	text := fmt.Sprintf("was notified of progress %d when it needed revision %d next", r.progressRevision, w.nextRevision)
+	text := fmt.Sprintf("was notified of progress %d when it needed revision %d next",
+		r.progressRevision, w.nextRevision)
 	c.reportAnomaly(label, w, text, w.stepBefore(i), w.responseStep(r))
 }
 

@@ -63,6 +63,6 @@ func (s *shrinker) countUnder(earlier *Finding) error {
 
 	removeErr := os.Remove(s.finding.File)
 	writeErr := s.writeScenario(filepath.Base(s.finding.Run))
-	s.Logf("%s: counted under %s, which has that symptom and needs the same kind of request", s.finding.File, earlier.File)
+	s.Logf("%s: counted under %s, which has that symptom and needs the same feature", s.finding.File, earlier.File)
 	return errors.Join(removeErr, writeErr)
 }
