@@ -57,7 +57,7 @@ func TestNonDefaultWorkloadGetsItsVerdictFromItsOwnChecks(t *testing.T) {
 	for verdict, want := range map[run.Verdict]search.Outcome{
 		run.Pass:         {Kept: true, At: search.AtEnd},
 		run.Inconclusive: {At: search.AtEnd},
-		run.Violation:    {Broken: search.Safety, Kind: "gap", IsLabelled: true, At: 7},
+		run.Violation:    {Broken: search.Safety, Kind: "gap", IsLabelled: true, At: 9},
 	} {
 		res := run.Result{Verdict: verdict, Checks: []run.Check{{
 			Verdict:    verdict,
