@@ -59,23 +59,11 @@ const limitSlackBytes = 2 << 20
 // and a stall over all limits.
 func (b *Bench) applyMemoryRequests(ctx context.Context, n *cluster.Node, requested []memoryRequest) error {
 	g := n.Group()
-	lowest := cgroup.NoMemoryLimit
 	stall := false
 	kill := int64(0)
 	for _, a := range requested {
 		stall = stall || a.stall
 		kill = max(kill, a.oomKillLimit)
-		limit := a.limitBytes
-		if a.headroomBytes > 0 {
-			m, err := g.Memory()
-			if err != nil {
-				return err
-			}
-			limit = unreclaimableBytes(m) + a.headroomBytes
-		}
-		if limit > 0 && (lowest == cgroup.NoMemoryLimit || limit < lowest) {
-			lowest = limit
-		}
 	}
 	_, version, err := g.Dir("memory")
 	if err != nil {
@@ -96,16 +84,14 @@ func (b *Bench) applyMemoryRequests(ctx context.Context, n *cluster.Node, reques
 			return err
 		}
 	}
-	if lowest != cgroup.NoMemoryLimit {
-		m, err := g.Memory()
-		if err != nil {
-			return err
-		}
-		if minLimit := unreclaimableBytes(m) + limitSlackBytes; lowest < minLimit {
-			return fault.ErrorWithRemedy(fmt.Sprintf("use %d MiB or more, or memory.oom to kill it", minLimit>>20+1),
-				"limit of %d MiB would kill %s, which uses %.1f MiB without page cache",
-				lowest>>20, n.Name(), float64(unreclaimableBytes(m))/(1<<20))
-		}
+	// Read the usage only once. Two reads can differ by more than a headroom, as while a file's pages are released.
+	m, err := g.Memory()
+	if err != nil {
+		return err
+	}
+	lowest, err := lowestLimit(n.Name(), requested, unreclaimableBytes(m))
+	if err != nil {
+		return err
 	}
 	if err := g.SetMemoryLimit(lowest); err != nil {
 		return err
@@ -115,6 +101,30 @@ func (b *Bench) applyMemoryRequests(ctx context.Context, n *cluster.Node, reques
 		return g.SetOOMPause(false)
 	}
 	return nil
+}
+
+// lowestLimit returns the lowest of the requested limits for a node with usedBytes of unreclaimable memory, or
+// [cgroup.NoMemoryLimit]. It refuses a limit that would kill the node.
+func lowestLimit(node string, requested []memoryRequest, usedBytes int64) (int64, error) {
+	var limits []int64
+	for _, r := range requested {
+		if r.headroomBytes > 0 {
+			limits = append(limits, usedBytes+r.headroomBytes)
+		} else if r.limitBytes > 0 {
+			limits = append(limits, r.limitBytes)
+		}
+	}
+	if len(limits) == 0 {
+		return cgroup.NoMemoryLimit, nil
+	}
+
+	lowest := slices.Min(limits)
+	if minLimit := usedBytes + limitSlackBytes; lowest < minLimit {
+		return 0, fault.ErrorWithRemedy(fmt.Sprintf("use %d MiB or more, or memory.oom to kill it", minLimit>>20+1),
+			"limit of %d MiB would kill %s, which uses %.1f MiB without page cache",
+			lowest>>20, node, float64(usedBytes)/(1<<20))
+	}
+	return lowest, nil
 }
 
 // writeBackTimeout is how long flushDirtyPages waits. It is shorter than the kernel's sleep of 100 ms, which the flush

@@ -9,6 +9,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
+	"brownout/internal/sys/cgroup"
 )
 
 func TestCgroupV2MemoryStallMustBeAMultipleOfTwoSeconds(t *testing.T) {
@@ -49,6 +50,25 @@ func TestActiveMemoryStallCannotBeChangedToAnUnsupportedDuration(t *testing.T) {
 	}
 	if got := p.Dose.Duration("length"); got != 2*memoryHighSleepTime {
 		t.Errorf("the length is %v after what was refused, want %v", got, 2*memoryHighSleepTime)
+	}
+}
+
+func TestOnlyAnAbsoluteLimitIsRefusedForTheNodesUsage(t *testing.T) {
+	const used = 100 << 20
+	for name, tt := range map[string]struct {
+		requested []memoryRequest
+		want      int64 // 0 if the limit is refused
+	}{
+		"no request":        {nil, cgroup.NoMemoryLimit},
+		"smallest headroom": {[]memoryRequest{{headroomBytes: limitSlackBytes}}, used + limitSlackBytes},
+		"lower headroom":    {[]memoryRequest{{limitBytes: 200 << 20}, {headroomBytes: 8 << 20}}, 108 << 20},
+		"lower limit":       {[]memoryRequest{{limitBytes: 104 << 20}, {headroomBytes: 8 << 20}}, 104 << 20},
+		"fatal limit":       {[]memoryRequest{{limitBytes: 101 << 20}, {headroomBytes: 8 << 20}}, 0},
+	} {
+		got, err := lowestLimit("n1", tt.requested, used)
+		if got != tt.want || (err != nil) != (tt.want == 0) {
+			t.Errorf("%s: limit = %d, %v; want %d", name, got, err, tt.want)
+		}
 	}
 }
 
