@@ -65,7 +65,7 @@ func Conform(t *testing.T, s Subject) {
 	awaitVerified(ctx, t, s, meter, s.Dose, "injected")
 	if s.Changed != nil {
 		if err := inj.Set(ctx, s.Changed); err != nil {
-			t.Errorf("Set = %v", err)
+			t.Fatalf("Set = %v", err)
 		}
 		awaitVerified(ctx, t, s, changedMeter, s.Changed, "changed")
 	}
