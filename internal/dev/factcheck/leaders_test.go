@@ -120,17 +120,17 @@ func (r *rawRun) claimsSince(node string, at int64) (since int64, claims bool) {
 	return seen.At, seen.Node != "" && !r.exits(node, seen.At, at)
 }
 
-// hasFailovers counts the faults that took a leader away. One ended in a failover if another node was seen to lead, and
-// a write was sent and acknowledged without the old leader before it was back. A short outage may be left out.
+// hasFailovers counts the faults that took a leader away from a majority. One ended in a failover if another node was
+// seen to lead, and a write was sent and acknowledged without the old leader before it was back. A short outage may be
+// left out.
 func (s *scope) hasFailovers(failovers, outages int) bool {
 	const short = 600 * millisecond
 	var numOutages, numLong, numFailovers int
 
 	for _, f := range s.faults() {
-		lost := filter(s.nodes(), func(node string) bool {
-			return s.wasLastSeen(node, figure{f.Start, f.Start}) && s.isolates(f, node)
-		})
-		if lost == nil {
+		isolated := filter(s.nodes(), func(node string) bool { return s.isolates(f, node) })
+		lost := filter(isolated, func(node string) bool { return s.wasLastSeen(node, figure{f.Start, f.Start}) })
+		if leavesMajority := 2*len(isolated) < len(s.nodes()); lost == nil || !leavesMajority {
 			continue
 		}
 
