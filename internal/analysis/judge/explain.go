@@ -36,8 +36,12 @@ func explainConflict(rec *record.Record, out *run.Conflict, c *checker.Conflict,
 		if (f.Start == 0 && f.End == 0) || f.Start > to || f.End < from {
 			continue
 		}
-		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was active from %s to %s", f.ID, f.Kind,
-			strings.Join(f.Nodes, ", "), quantity.TimeOffset(f.Start), quantity.TimeOffset(f.End)))
+		end := "to " + quantity.TimeOffset(f.End)
+		if f.Healed == run.HealedNo && f.End >= rec.LoadEnd() { // The end of the load only stands in for its own.
+			end = "on"
+		}
+		out.Context = append(out.Context, fmt.Sprintf("%s %s on %s was active from %s %s", f.ID, f.Kind,
+			strings.Join(f.Nodes, ", "), quantity.TimeOffset(f.Start), end))
 	}
 	shard := 0
 	if len(c.Core) > 0 {

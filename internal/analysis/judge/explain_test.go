@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"brownout/checker"
 	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -26,7 +28,11 @@ func TestViolationReportListsFaultsAndLeadersActiveAtTheTime(t *testing.T) {
 		return run.Fault{ID: id, Kind: "net.loss", Nodes: []string{"n1", "n2"}, Start: start, End: end}
 	}
 	faults := []run.Fault{fault("f1", s, 3*s-1), fault("f2", 0, 3*s), fault("f3", 6*s, 7*s), fault("f4", 6*s+1, 7*s)}
-	rec := &record.Record{}
+	neverHealed := fault("f5", 2*s, 7*s)
+	neverHealed.Healed = run.HealedNo
+	faults = append(faults, neverHealed)
+
+	rec := &record.Record{Plan: plan.Plan{Phases: []plan.Phase{{End: 7 * time.Second}}}}
 	rec.Testbed.Leaders = []run.LeaderEvent{
 		{At: 0, Node: "n1", Term: 1},
 		{At: s, Node: "n2", Term: 2},
@@ -41,6 +47,7 @@ func TestViolationReportListsFaultsAndLeadersActiveAtTheTime(t *testing.T) {
 	judgetest.AssertEqual(t, "conflict", got, run.Conflict{Context: []string{
 		"f2 net.loss on n1, n2 was active from 0s to 3s",
 		"f3 net.loss on n1, n2 was active from 6s to 7s",
+		"f5 net.loss on n1, n2 was active from 2s on",
 		"n2 led (term 2), as reported from 1s",
 		"n3 led (term 3), as reported from 3s",
 		"n1 led (term 5), as reported from 6s",

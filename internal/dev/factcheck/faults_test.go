@@ -12,6 +12,12 @@ var faultRules = []rule{
 		func(s *scope, id, kind string, site []string, from, to figure) bool {
 			return s.findFault(id, kind, from) && isSameSet(site, s.fault.Site) && to.is(s.fault.End)
 		}),
+	clause(`{name} {name} on {names} was active from {time} on`,
+		func(s *scope, id, kind string, site []string, from figure) bool {
+			showsHeal := func(e event) bool { return e.Fault == id && e.Healed == "yes" }
+			return s.findFault(id, kind, from) && isSameSet(site, s.fault.Site) &&
+				!slices.ContainsFunc(s.events, showsHeal)
+		}),
 	clause(`{name} {name}(?: on {names})? until {time}`,
 		func(s *scope, id, kind string, site []string, to figure) bool {
 			return s.findFault(id, kind, s.at) && isSameSet(site, s.fault.Site) && to.is(s.fault.End)

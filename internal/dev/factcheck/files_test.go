@@ -56,6 +56,7 @@ type op struct {
 type event struct {
 	At                                 int64 `json:"t_ns"`
 	Type, Node, Fault, Fix, Kind, Text string
+	Healed                             string
 	Nodes                              []string
 	Requested, Measured                map[string]any
 	Data                               struct {
