@@ -84,6 +84,9 @@ type Config struct {
 	Seed       uint64          // random seed of network impairments
 	MTU        int             // MTU of all links; default 1500
 	Congestion string          // TCP congestion control; default cubic, or reno if the kernel lacks it
+	// LimitsBackoff makes TCP retransmit at least once a second, so that connections resume soon after a partition. It
+	// has no effect before Linux 6.15.
+	LimitsBackoff bool
 	// Ready is the timeout for [Up] as a whole: init commands, readiness, setup steps and the leader election. The
 	// default is 30s, plus 2s for each node beyond the ninth.
 	Ready time.Duration

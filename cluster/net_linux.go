@@ -17,7 +17,7 @@ import (
 func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	c.sw, err = network.NewSwitch(ctx, network.SwitchConfig{
 		Run: c.owner.String(), Exe: c.cfg.Exe, Seed: c.cfg.Seed, MTU: c.cfg.MTU, Congestion: c.cfg.Congestion,
-		ProbeAddrs: c.cfg.NewAddresses,
+		ProbeAddrs: c.cfg.NewAddresses, LimitsBackoff: c.cfg.LimitsBackoff,
 	})
 	if err != nil {
 		return err
@@ -66,6 +66,7 @@ func (c *Cluster) ClientNetNS() *os.File { return c.clientNS }
 var tcpSettings = []string{
 	"tcp_rmem", "tcp_wmem", "tcp_congestion_control", "tcp_sack", "tcp_timestamps", "tcp_window_scaling",
 	"tcp_slow_start_after_idle", "tcp_retries2", "tcp_keepalive_time", "tcp_early_retrans", "tcp_recovery",
+	"tcp_rto_max_ms", "tcp_syn_retries",
 }
 
 // Network returns the kernel's link and TCP settings, which are equal on all ports. Unreadable ones are omitted.

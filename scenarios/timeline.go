@@ -61,7 +61,7 @@ func timelineSpec(t *Timeline, w *Workload) *spec.Spec {
 		}),
 		spec.Optional("repeat", repeatSpec(&t.Repeat)),
 		spec.Optional("needs_failover", spec.Bool("makes a run inconclusive unless an outage of the leader ends in a "+
-			"failover. It implies `tolerates_follower_loss` (default false)",
+			"failover. It implies `tolerates_follower_loss`, and limits TCP's backoff to 1 s (default false)",
 			func(v bool) { t.NeedsFailover = v })),
 		spec.Optional("tolerates_follower_loss", spec.Bool("claims that the store serves while one follower is down "+
 			"or cut off. A hang in that time fails the run (default false)",

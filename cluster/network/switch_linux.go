@@ -32,6 +32,8 @@ type SwitchConfig struct {
 	// Congestion is the TCP congestion control; default cubic, or reno if the kernel lacks it.
 	Congestion string
 	ProbeAddrs bool // gives each port a [ProbeIP] address too
+
+	LimitsBackoff bool // makes TCP retransmit at least once a second, since Linux 6.15
 }
 
 // A Port is a switch port as seen from the network namespace that is plugged into it.
@@ -289,6 +291,9 @@ func (s *Switch) createDevices(ctx context.Context, p *port, portNS *os.File) er
 		if err := p.conn.AddClsact(p.eth0Index); err != nil {
 			return err
 		}
+	}
+	if s.cfg.LimitsBackoff {
+		limitBackoff(portNS)
 	}
 	const loopback = 1
 	steps := []func() error{

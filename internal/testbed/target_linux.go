@@ -41,6 +41,8 @@ func ClusterConfig(p *plan.Plan) (cluster.Config, error) {
 		ProxyPorts: p.ProxyPorts(), ProxyAllPorts: p.RecordCalls,
 		LayersOnDisk:  slices.ContainsFunc(faults, plan.Fault.ActsOnFiles),
 		NoFsyncFilter: p.Target.Disk == plan.DiskFUSE,
+		// In a series of outages, each failover needs the links that the previous outage has cut.
+		LimitsBackoff: p.NeedsFailover,
 	}, err
 }
 

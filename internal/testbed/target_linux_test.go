@@ -28,3 +28,12 @@ func TestUnsupportedScenarioFieldsAreRejected(t *testing.T) {
 		t.Errorf("%d shards, the plan has %d", n, kv.Shards())
 	}
 }
+
+func TestOnlyATimelineOfFailoversLimitsTheTCPBackoff(t *testing.T) {
+	for _, needsFailover := range []bool{true, false} {
+		cfg, err := ClusterConfig(&plan.Plan{Target: plan.Target{Kind: "kvserver"}, NeedsFailover: needsFailover})
+		if err != nil || cfg.LimitsBackoff != needsFailover {
+			t.Errorf("with NeedsFailover %t: LimitsBackoff = %t, %v", needsFailover, cfg.LimitsBackoff, err)
+		}
+	}
+}
