@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/experiment"
 	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/opstats"
@@ -75,7 +76,6 @@ func assessRequests(rec *record.Record, periods []servicePeriod, ofReads bool) r
 		s.AnyAck = s.AnyAck || ofReads || findWriteAtLoadEnd(rec, shard, record.IsAcknowledgedWrite) != nil
 
 		p := ShardProgress(rec, s, owedGaps[shard], describeLack(rec, ofReads, shard))
-		p.Shard = shard
 		order := cmp.Or(slices.Index(severities, p.Verdict)-slices.Index(severities, worst.Verdict),
 			cmp.Compare(p.End-p.Start, worst.End-worst.Start))
 		if order > 0 {
@@ -121,7 +121,7 @@ func ShardProgress(rec *record.Record, wholeRun GapTracker, owedGaps []GapTracke
 		if gapLength < int64(HangThreshold) || p.Tried < MinHangAttempts || wasAtLimit(rec, p) {
 			continue
 		}
-		if wasTimelyElection(rec, p) {
+		if wasTimelyElection(rec, p) || wasBackingOff(rec, p) {
 			continue
 		}
 		if wasDrainingBacklog(rec, p) {
@@ -192,6 +192,22 @@ func wasTimelyElection(rec *record.Record, gap run.Progress) bool {
 	return writesResumed && isTimely && slices.ContainsFunc(rec.Testbed.Leaders.Elections(), isAroundEnd)
 }
 
+// wasBackingOff reports whether a gap began with TCP's backoff after a fault, and is too short for a hang without it.
+func wasBackingOff(rec *record.Record, gap run.Progress) bool {
+	backoff := experiment.FindBackoff(rec, gap.Shard, gap.Start)
+	if gap.End-backoff.End >= int64(HangThreshold) {
+		return false
+	}
+
+	// A success since the heal shows that the store already had the connections that it needs.
+	sinceHeal := run.Span{Start: backoff.Start, End: gap.Start}
+	isSuccess := func(o *history.Op) bool {
+		isOfShard := record.ShardOf(&rec.Plan.Target, o.Key) == gap.Shard
+		return isOfGap(gap, o) && isOfShard && o.Served() && sinceHeal.Contains(o.Return)
+	}
+	return rec.FindOp(sinceHeal, isSuccess) == nil
+}
+
 // A GapTracker tracks the longest time without an acknowledged write, or without an answered read, on one shard in a
 // period.
 type GapTracker struct {
@@ -214,6 +230,7 @@ func gapsByShard(rec *record.Record, period servicePeriod, ofReads bool) []GapTr
 	out := slices.Repeat([]GapTracker{{Longest: class}}, rec.Plan.Target.Shards())
 	finders := make([]opstats.OutageFinder, len(out))
 	for shard := range finders {
+		out[shard].Longest.Shard = shard
 		finders[shard].Found = out[shard].addGap
 	}
 
