@@ -254,11 +254,21 @@ func (s Scenario) withSurvivableCrashes() Scenario {
 		if kind := target.SurvivableCrash(store, f.Kind); kind != f.Kind {
 			f.Kind = kind
 			f.Provider = ""
-			f.Params = maps.Clone(f.Params)
-			maps.DeleteFunc(f.Params, func(name string, _ any) bool { return name != "restart" })
+			f.Params = paramsOfKind(kind, f.Params)
 		}
 	}
 	return s
+}
+
+// paramsOfKind returns those of the parameters that a kind of fault has.
+func paramsOfKind(name string, all plan.Params) plan.Params {
+	kind, _ := plan.LookupKind(name)
+	own := all.Clone()
+	maps.DeleteFunc(own, func(key string, _ any) bool {
+		// A duration is stored with its unit, and a word in its place, such as "never", without.
+		return !slices.ContainsFunc(kind.Params, func(p plan.Param) bool { return key == p.Key() || key == p.Name })
+	})
+	return own
 }
 
 // dropPermittedExpectations removes the expectations that the store need not meet under the plan's faults.

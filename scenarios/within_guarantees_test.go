@@ -3,6 +3,7 @@ package scenarios
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"brownout/internal/plan"
 )
@@ -25,5 +26,24 @@ func TestRaftMinuteStaysWithinTheStoresGuarantees(t *testing.T) {
 		if len(p.Expect) != tt.expectations || hasPowerLoss != tt.hasPowerLoss || p.WithinGuarantees != (tt.rest == "") {
 			t.Errorf("%+v: expects %v, power loss: %t", tt, p.Expect, hasPowerLoss)
 		}
+	}
+}
+
+func TestKillThatReplacesAPowerLossKeepsItsRestart(t *testing.T) {
+	const scenario = `version: 1
+name: kill
+timeline:
+  needs_failover: true
+  faults: [{at: 1s, power.loss: {on: all, restart: 300ms, names: synced}}]
+expect: [within guarantees]
+`
+	f := mustResolveOwnStore(t, fixedLeader+", guarantees: {durability: unless_power_loss}", scenario).Faults[0]
+
+	const downtime = 300 * time.Millisecond
+	if f.Kind != "process.kill" || f.End-f.Start != downtime || f.Params.Duration("restart") != downtime {
+		t.Errorf("the fault is %+v, want a kill that restarts after %v", f, downtime)
+	}
+	if f.Params.Has("names") {
+		t.Errorf("the kill has a parameter of the power loss: %v", f.Params)
 	}
 }
