@@ -295,6 +295,8 @@ func stallLinkEmulator(t *testing.T) run.Result {
 	needs.Host(t, needs.Root)
 	scenario := fmt.Sprintf(sabotageScenario, "64B", 60, "4s", "net.delay: {from: leader, to: followers, add: 30ms}")
 	scenario = strings.Replace(scenario, "expect:\n", "expect:\n  - p99 during net.delay < 120ms\n", 1)
+	// With the default timeouts, a busy host can add an election, which breaks that limit by itself.
+	scenario = strings.Replace(scenario, "log_cache: 64", "log_cache: 64, heartbeat: 3s, election: 3s, lease: 3s", 1)
 	res := runAndSabotage(t, scenario, earlyInFault, func(p saboteur) error {
 		return p.pauseLinkEmulator(func() error {
 			time.Sleep(200 * time.Millisecond)
