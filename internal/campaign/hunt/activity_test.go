@@ -82,7 +82,8 @@ func TestPassBeginsWithItsFailoversAndNamesWhatItHasNotTried(t *testing.T) {
 		{
 			Report{Runs: 9, Failovers: failedOver, Races: raced},
 			[]string{
-				"Races 1 with a burst of writes, 2 after failed transfers, 3 with a held function (1 of the leader's 2)",
+				"Races 1 with a burst of writes, 2 after failed transfers, 0 with late replies,",
+				"3 with a held function (1 of the leader's 2)",
 				"Others 155 of 155 combinations",
 			},
 			[]string{"Not tried"},

@@ -40,7 +40,8 @@ func (c *RaceCoverage) rows() []summary.Row {
 	if len(c.Functions) == 0 {
 		holds = "none with a held function, since no function of the leader was found that can be held"
 	}
-	text := fmt.Sprintf("%d with a burst of writes, %d after failed transfers, %s", c.Bursts, c.Transfers, holds)
+	text := fmt.Sprintf("%d with a burst of writes, %d after failed transfers, %d with late replies, %s",
+		c.Bursts, c.Transfers, c.LateReplies, holds)
 	return []summary.Row{{Label: "Races", Text: text}}
 }
 

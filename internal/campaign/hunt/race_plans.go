@@ -7,11 +7,12 @@ import (
 
 	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 )
 
 // A failover plan meets a leader that is nearly idle. In a race, the leader is in the middle of something when it is
-// replaced: a backlog of writes, one of its own functions, or a transfer of the leadership. What that leaves behind
-// shows once the node rejoins, or leads again.
+// replaced: a backlog of writes, one of its own functions, a transfer of the leadership, or the wait for its followers'
+// replies. What that leaves behind shows in its own answers, or once the node rejoins or leads again.
 
 // A raceKind is what the leader is doing when it is replaced.
 type raceKind int
@@ -20,10 +21,12 @@ const (
 	burstRace raceKind = iota
 	holdRace
 	transferRace
+	lateReplyRace
 )
 
-// raceRotation is the order of the races. A hold tests only one of many functions, so most races are holds.
-var raceRotation = []raceKind{burstRace, holdRace, transferRace, holdRace, holdRace}
+// raceRotation is the order of the races. A hold tests only one of many functions, so most races are holds. The
+// length is a prime, so that each kind meets all settings of the store.
+var raceRotation = []raceKind{burstRace, holdRace, transferRace, holdRace, lateReplyRace, holdRace, holdRace}
 
 var (
 	// slowCommits makes requests queue up in the leader, which then handles them in large batches.
@@ -31,6 +34,8 @@ var (
 	// A largeBurst leaves more entries in the old leader's log than a snapshot replaces. A smallBurst fills a batch.
 	largeBurst = faultTemplate{kind: search.LoadKind, params: "rate: {1400..2400}/s"}
 	smallBurst = faultTemplate{kind: search.LoadKind, params: "rate: {300..500}/s"}
+	// A mutedNode still hears from its peers.
+	mutedNode = faultTemplate{kind: "net.partition", params: "from: {who}, plane: peer, one_way: true"}
 )
 
 const (
@@ -116,6 +121,25 @@ func leaderMove(to string, at time.Duration) search.Fault {
 	return search.Fault{At: at, For: transferInterval, Kind: plan.LeaderMove, Params: search.Params(params)}
 }
 
+// lateReplies replaces a leader while its followers' last replies are still on their way. They arrive after another node
+// has taken over, and must confirm nothing that began later. The delay rises slowly, so that the leader keeps hearing
+// from its followers until then.
+func (p *failoverPlanner) lateReplies() Plan {
+	delay := p.outageLength
+	ramp := 3 * delay
+	outage := p.newFault(mutedNode, roleLeader, ramp+2*delay, p.outageLength) // after requests have piled up
+
+	slow := slowReplies(delay, outage.End())
+	slow.Ramp = ramp
+	return Plan{Cell: failoverCell, Faults: []search.Fault{slow, outage}}
+}
+
+// slowReplies returns a fault that delays what the leader receives from its peers.
+func slowReplies(delay, length time.Duration) search.Fault {
+	params := fmt.Sprintf("to: %s, plane: peer, add: %s", roleLeader, quantity.Duration(delay))
+	return search.Fault{For: length, Kind: "net.delay", Params: search.Params(params)}
+}
+
 // supportsRace reports whether the hunt may inject what a kind of race needs.
 func (p *failoverPlanner) supportsRace(kind raceKind) bool {
 	if len(p.supportedOn(roleLeader, isolation)) == 0 {
@@ -125,6 +149,8 @@ func (p *failoverPlanner) supportsRace(kind raceKind) bool {
 	switch kind {
 	case burstRace:
 		return len(p.supportedOn(roleLeader, largeBurst)) > 0
+	case lateReplyRace:
+		return p.supports(slowReplies(shortLag, maxFaultLength))
 	case holdRace:
 		return p.supports((&Hold{Function: "main", Role: roleLeader}).fault(shortHoldLength))
 	}

@@ -26,10 +26,11 @@ const maxLeaderFunctions = 60
 
 // RaceCoverage counts the races in runs with a verdict whose main fault was verified.
 type RaceCoverage struct {
-	Runs      int `json:"runs"` // which [Report.Runs] includes
-	Bursts    int `json:"bursts"`
-	Holds     int `json:"holds"`
-	Transfers int `json:"transfers"`
+	Runs        int `json:"runs"` // which [Report.Runs] includes
+	Bursts      int `json:"bursts"`
+	Holds       int `json:"holds"`
+	Transfers   int `json:"transfers"`
+	LateReplies int `json:"late_replies"`
 
 	// Functions run only on the leader, and are held in this order.
 	Functions []string `json:"functions,omitempty"`
@@ -52,12 +53,13 @@ func (c *RaceCoverage) plus(other *RaceCoverage) *RaceCoverage {
 		return cmp.Or(c, other)
 	}
 	return &RaceCoverage{
-		Runs:      c.Runs + other.Runs,
-		Bursts:    c.Bursts + other.Bursts,
-		Holds:     c.Holds + other.Holds,
-		Transfers: c.Transfers + other.Transfers,
-		Functions: union(c.Functions, other.Functions),
-		Held:      union(c.Held, other.Held),
+		Runs:        c.Runs + other.Runs,
+		Bursts:      c.Bursts + other.Bursts,
+		Holds:       c.Holds + other.Holds,
+		Transfers:   c.Transfers + other.Transfers,
+		LateReplies: c.LateReplies + other.LateReplies,
+		Functions:   union(c.Functions, other.Functions),
+		Held:        union(c.Held, other.Held),
 	}
 }
 
@@ -121,6 +123,8 @@ func (r *raceSearch) newRaceJob(kind raceKind) *search.Job {
 		like.Rate = lightRate(like.Rate)
 	case transferRace:
 		race = planner.transfers()
+	case lateReplyRace:
+		race = planner.lateReplies()
 	}
 
 	s := NewSession(like, []Plan{race})
@@ -156,6 +160,8 @@ func (c *RaceCoverage) add(kind raceKind, function string, isVerified bool) {
 		c.Held = union(c.Held, []string{function})
 	case transferRace:
 		c.Transfers++
+	case lateReplyRace:
+		c.LateReplies++
 	}
 }
 

@@ -84,21 +84,32 @@ func TestFailedTransfersPrecedeAnOutageAndEachReplicaLeadsAfterIt(t *testing.T) 
 	}
 }
 
+func TestLateRepliesOutlastTheFailover(t *testing.T) {
+	p := newRacePlanner(supportsAll, false).lateReplies()
+
+	want := "faults: [{at: 0s, for: 12s, profile: {ramp: 6s}, net.delay: {to: leader, plane: peer, add: 2s}}, " +
+		"{at: 10s, for: 2s, net.partition: {from: leader, plane: peer, one_way: true}}]"
+	if timeline := NewSession(search.Case{}, []Plan{p}).Timeline(); !strings.Contains(timeline, want) {
+		t.Errorf("got %s, want %s", timeline, want)
+	}
+}
+
 func TestRacesNeedTheirFaultsAndActions(t *testing.T) {
 	for _, tt := range []struct {
 		unsupported string
 		hasActions  bool
 		want        []raceKind
 	}{
-		{"", true, []raceKind{burstRace, holdRace, transferRace}},
-		{"", false, []raceKind{burstRace, holdRace}},
-		{search.LoadKind, true, []raceKind{holdRace, transferRace}},
-		{plan.CodeDelay, true, []raceKind{burstRace, transferRace}},
-		{"process.kill", true, []raceKind{burstRace, holdRace}},
+		{"", true, []raceKind{burstRace, holdRace, transferRace, lateReplyRace}},
+		{"", false, []raceKind{burstRace, holdRace, lateReplyRace}},
+		{search.LoadKind, true, []raceKind{holdRace, transferRace, lateReplyRace}},
+		{plan.CodeDelay, true, []raceKind{burstRace, transferRace, lateReplyRace}},
+		{"process.kill", true, []raceKind{burstRace, holdRace, lateReplyRace}},
+		{"net.delay", true, []raceKind{burstRace, holdRace, transferRace}},
 		{plan.Partition, true, []raceKind{}},
 	} {
 		planner := newRacePlanner(func(f search.Fault) bool { return f.Kind != tt.unsupported }, tt.hasActions)
-		got := slices.DeleteFunc([]raceKind{burstRace, holdRace, transferRace},
+		got := slices.DeleteFunc([]raceKind{burstRace, holdRace, transferRace, lateReplyRace},
 			func(kind raceKind) bool { return !planner.supportsRace(kind) })
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("without %q, actions %t: got %v, want %v", tt.unsupported, tt.hasActions, got, tt.want)
@@ -169,7 +180,9 @@ func TestResumedHuntHoldsTheNextFunctionsAndCountsOnlyVerifiedRaces(t *testing.T
 func TestShardsAddTheirRaces(t *testing.T) {
 	a := &RaceCoverage{Runs: 1, Bursts: 2, Holds: 3, Transfers: 4, Functions: []string{"f", "g"}, Held: []string{"f"}}
 	b := &RaceCoverage{Runs: 5, Bursts: 6, Holds: 7, Transfers: 8, Functions: []string{"h", "f"}, Held: []string{"h"}}
+	a.LateReplies, b.LateReplies = 1, 2
 	want := &RaceCoverage{
+		LateReplies: 3,
 		Runs:      6,
 		Bursts:    8,
 		Holds:     10,

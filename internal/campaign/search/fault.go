@@ -17,6 +17,8 @@ type Fault struct {
 	Kind string        `json:"kind"`
 	// the fault's parameters in YAML, in which {for} is a placeholder for the fault's duration
 	Params Params `json:"words"`
+	// Ramp is the time in which the fault rises to its full intensity, or 0 if it begins with that.
+	Ramp time.Duration `json:"ramp_ns,omitempty"`
 	// Call names the call into which a request fault is injected; see the method String of hunt.Call.
 	Call string `json:"call,omitempty"`
 	// CrashPoint names the crash point that the fault tests, in a crashtest.
@@ -53,6 +55,9 @@ func (f Fault) String() string {
 	ends := fmt.Sprintf("for: %s, ", length)
 	if strings.Contains(string(f.Params), LengthPlaceholder) {
 		ends = ""
+	}
+	if f.Ramp > 0 {
+		ends += fmt.Sprintf("profile: {ramp: %s}, ", quantity.Duration(f.Ramp))
 	}
 	if f.When != "" {
 		ends = fmt.Sprintf("when: {%s, within: %s}, %s", f.When, quantity.Duration(f.Wait), ends)
