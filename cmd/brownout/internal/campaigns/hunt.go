@@ -46,8 +46,8 @@ continue a hunt.
 
 If the store has a leader, most plans of the first two minutes take it down
 several times in a row, each time for longer than a failover takes. Later
-plans also replace it during a burst of writes, after failed transfers, or
-while one of its functions is held.
+plans also replace it during a burst of writes, after failed transfers, while
+its followers' replies are late, or while one of its functions is held.
 
 With an HTTP load, the hunt first learns the calls between the services from a
 fault-free run, and tries errors, delays and lost replies on each call.
