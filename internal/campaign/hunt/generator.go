@@ -150,7 +150,7 @@ func (d *Generator) Draw(run, plans int, coverage Coverage, unreachableStates ..
 		func(c Cell) bool { return slices.Contains(unreachableStates, c.ClusterState) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
-		weights[i] = cellWeight(coverage[c])
+		weights[i] = cellWeight(coverage[c]) * d.familyWeight(c.Family)
 	}
 	out := make([]Plan, 0, plans)
 	for range plans {

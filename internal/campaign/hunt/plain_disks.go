@@ -19,10 +19,22 @@ func isDiskFault(kind string) bool { return plan.SubsystemOf(kind) == plan.Subsy
 // needsSlowFS reports whether a fault needs slowfs.
 func needsSlowFS(f search.Fault) bool { return isDiskFault(f.Kind) || f.When != "" }
 
-// withMoreDiskFaults returns the templates with each disk fault three times, to make up for the runs on plain disks.
+// diskFaultWeight is how much likelier a disk fault is than another one, to make up for the runs on plain disks.
+const diskFaultWeight = 3
+
+// withMoreDiskFaults returns the templates with each disk fault repeated by its weight.
 func withMoreDiskFaults(templates []faultTemplate) []faultTemplate {
 	onDisk := slices.DeleteFunc(slices.Clone(templates), func(t faultTemplate) bool { return !isDiskFault(t.kind) })
-	return slices.Concat(templates, onDisk, onDisk)
+	return slices.Concat(templates, slices.Repeat(onDisk, diskFaultWeight-1))
+}
+
+// familyWeight returns the weight of a fault family in the random plans. A single node never runs on a plain disk.
+func (d *Generator) familyWeight(family string) float64 {
+	actsOnDisk := func(t faultTemplate) bool { return t.family == family && isDiskFault(t.kind) }
+	if len(d.replicas) > 1 && slices.ContainsFunc(d.templates, actsOnDisk) {
+		return diskFaultWeight
+	}
+	return 1
 }
 
 // withoutDiskFaults returns a generator for plain disks. It returns d if no fault would remain.

@@ -52,3 +52,26 @@ func TestHuntWithOnlyDiskFaultsHasThemInEveryCluster(t *testing.T) {
 		t.Errorf("a failover plan has no outages: %v", plans)
 	}
 }
+
+func TestPlainDisksDoNotMakeRandomDiskFaultsRare(t *testing.T) {
+	const seeds, runs = 20, 5
+
+	plansByFamily := map[string]int{}
+	for seed := range uint64(seeds) {
+		h := newVariedHunter("etcd")
+		h.Variation = Variation{}
+		h.Generator.Seed = seed
+
+		coverage := Coverage{}
+		for number := range runs {
+			for _, p := range h.generateSession(number, time.Hour, coverage).Plans {
+				coverage[p.Cell]++
+				plansByFamily[p.Cell.Family]++
+			}
+		}
+	}
+
+	if onDisk, onCPU := plansByFamily["disk"], plansByFamily["cpu"]; 2*onDisk < onCPU {
+		t.Errorf("%d plans with a disk fault, against %d with a fault on the CPU", onDisk, onCPU)
+	}
+}
