@@ -166,7 +166,7 @@ func TestResumedHuntHoldsTheNextFunctionsAndCountsOnlyVerifiedRaces(t *testing.T
 		h.UseFailovers()
 		r, err := h.Run(t.Context())
 
-		got := []string{heldByRun["races 2"], heldByRun["races 3"], heldByRun["races 4"]}
+		got := []string{heldByRun["races 2"], heldByRun["races 3"], heldByRun["races 5"]}
 		if err != nil || !slices.Equal(got, []string{"b", "unreached", "a"}) {
 			t.Fatalf("held %v: %v", heldByRun, err)
 		}
