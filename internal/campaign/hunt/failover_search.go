@@ -89,6 +89,11 @@ func (c *FailoverCoverage) add(outages []run.LeaderOutage, minLength time.Durati
 		took := 2 * time.Duration(outage.Length)
 		if outage.IsFailover {
 			took = time.Duration(outage.ElectionTime)
+			if c.Completed == 0 { // The times so far are guesses, which must not make later outages too short again.
+				for i := range c.Times {
+					c.Times[i] = max(c.Times[i], took)
+				}
+			}
 			c.Completed++
 		} else if time.Duration(outage.Length) < minLength {
 			continue
