@@ -121,9 +121,9 @@ func leaderMove(to string, at time.Duration) search.Fault {
 	return search.Fault{At: at, For: transferInterval, Kind: plan.LeaderMove, Params: search.Params(params)}
 }
 
-// lateReplies replaces a leader while its followers' last replies are still on their way. They arrive after another node
-// has taken over, and must confirm nothing that began later. The delay rises slowly, so that the leader keeps hearing
-// from its followers until then.
+// lateReplies replaces a leader while its followers' last replies are still on their way. They arrive after another
+// node has taken over, and must confirm nothing that began later. The delay rises slowly, so that the leader keeps
+// hearing from its followers until then.
 func (p *failoverPlanner) lateReplies() Plan {
 	delay := p.outageLength
 	ramp := 3 * delay
