@@ -183,12 +183,12 @@ func TestShardsAddTheirRaces(t *testing.T) {
 	a.LateReplies, b.LateReplies = 1, 2
 	want := &RaceCoverage{
 		LateReplies: 3,
-		Runs:      6,
-		Bursts:    8,
-		Holds:     10,
-		Transfers: 12,
-		Functions: []string{"f", "g", "h"},
-		Held:      []string{"f", "h"},
+		Runs:        6,
+		Bursts:      8,
+		Holds:       10,
+		Transfers:   12,
+		Functions:   []string{"f", "g", "h"},
+		Held:        []string{"f", "h"},
 	}
 
 	if got := a.plus(b); !reflect.DeepEqual(got, want) || a.plus(nil) != a {
