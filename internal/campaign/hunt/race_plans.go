@@ -25,7 +25,7 @@ const (
 )
 
 // raceRotation is the order of the races. A hold tests only one of many functions, so most races are holds. The
-// length has no divisor in common with the cycles of a store's elections and snapshots, so each kind meets all of those.
+// length shares no divisor with the cycles of a store's elections and snapshots, so each kind meets all of those.
 var raceRotation = []raceKind{burstRace, holdRace, transferRace, holdRace, lateReplyRace, holdRace, holdRace}
 
 var (
