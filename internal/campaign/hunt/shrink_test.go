@@ -20,13 +20,13 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 	for _, tt := range []struct {
 		rate float64
 		// Minimum number of results, out of 100, that have no irrelevant fault. At a failure rate of 1, the results
-		// must also have minimal settings, nodes, durations and load.
+		// must also have minimal settings and nodes.
 		correct int
 		tries   int // upper bound on the average number of tries
 	}{
-		{1, 100, 70},
-		{0.5, 85, 200},
-		{0.2, 80, 600},
+		{1, 100, 45},
+		{0.5, 85, 150},
+		{0.2, 80, 450},
 	} {
 		correct, tries := 0, 0
 		for n := range 100 {
@@ -51,8 +51,7 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := all[len(all)-1]
-			if len(c.Faults) == 2 && (tt.rate < 1 ||
-				(len(c.Settings) == 1 && len(c.Nodes) == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50)) {
+			if len(c.Faults) == 2 && (tt.rate < 1 || (len(c.Settings) == 1 && len(c.Nodes) == 3)) {
 				correct++
 			}
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"time"
 
 	"brownout/internal/stats"
 )
@@ -102,21 +101,6 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 		}
 		return false
 	}
-	// shorten halves a duration of the case for as long as the case still fails.
-	shorten := func(floor time.Duration, field func(*Case) *time.Duration) {
-		for {
-			smaller := c
-			smaller.Faults = slices.Clone(c.Faults)
-			t := field(&smaller)
-			if *t <= floor {
-				return
-			}
-			*t = max((*t / 2).Truncate(100*time.Millisecond), floor)
-			if !try(smaller) {
-				return
-			}
-		}
-	}
 	if smaller := c; c.After > 2*ElectionGap { // Start with the reductions that speed up all later attempts.
 		smaller.After = 2 * ElectionGap
 		try(smaller)
@@ -154,7 +138,7 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	}
 	remove(1) // Try again, because an earlier removal may have been rejected wrongly.
 	for i := range c.Faults {
-		for _, simpler := range FaultSimplifications {
+		for _, simpler := range append(slices.Clip(FaultSimplifications), withMinLength) {
 			smaller := c
 			smaller.Faults = slices.Clone(c.Faults)
 			smaller.Faults[i] = simpler(c.Faults[i])
@@ -165,17 +149,6 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	}
 	for smaller := c; c.isResizable() && len(c.Nodes.Replicas()) > 3; {
 		smaller.Nodes = NumberedLayout(len(c.Nodes.Replicas()) - 2)
-		if !try(smaller) {
-			break
-		}
-	}
-	for i := range c.Faults {
-		shorten(MinFaultLength, func(c *Case) *time.Duration { return &c.Faults[i].For })
-		shorten(0, func(c *Case) *time.Duration { return &c.Faults[i].At })
-	}
-	shorten(time.Second, func(c *Case) *time.Duration { return &c.After })
-	for smaller := c; c.Rate > 50; {
-		smaller.Rate = c.Rate / 2
 		if !try(smaller) {
 			break
 		}
@@ -225,4 +198,11 @@ var FaultSimplifications = []func(Fault) Fault{
 		}
 		return f
 	},
+}
+
+// withMinLength is the only step that shortens a fault. A search for the shortest length that still fails would end
+// where the failure begins to get rare, and the scenario would then often pass on another host.
+func withMinLength(f Fault) Fault {
+	f.For = min(f.For, MinFaultLength)
+	return f
 }

@@ -1,12 +1,14 @@
 package search
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"brownout/internal/plan"
+	"brownout/internal/seed"
 )
 
 // If shrinking went too far, [ConfirmShrunkCase] must return an earlier case that does fail.
@@ -80,5 +82,35 @@ func TestShrinkKeepsOnlyTheActionThatCausesTheFailure(t *testing.T) {
 	const want = "{baseline: 0s, actions: [{at: 0s, for: 300ms, leader.move: {on: leader}}], "
 	if got := steps[len(steps)-1].Timeline(); err != nil || !strings.HasPrefix(got, want) {
 		t.Errorf("timeline %s, %v; want %s…", got, err, want)
+	}
+}
+
+// A race needs a request inside a fault, so less load or a shorter fault makes it rarer, but not impossible.
+func TestShrunkCaseFailsAboutAsOftenAsTheOriginal(t *testing.T) {
+	const (
+		shrinks  = 100
+		minShare = 0.8 // of the original's failure rate
+	)
+	original := Case{Nodes: NumberedLayout(3), Rate: 400, After: 2 * ElectionGap, Faults: []Fault{
+		{For: MaxFaultLength, Kind: "process.pause", Params: "on: leader"},
+	}}
+	failureRate := func(c Case) float64 {
+		requestsInFault := float64(c.Rate) * LatestEnd(c.Faults).Seconds()
+		return 1 - math.Exp(-requestsInFault/500)
+	}
+
+	sum := 0.0
+	for n := range uint64(shrinks) {
+		r := seed.Stream(n, "race")
+		fails := func(c Case) (bool, error) { return r.Float64() < failureRate(c), nil }
+		steps, err := Shrink(original, NewSequentialFailFunc(FailureRate{Hits: 1, N: 1}, fails))
+		if err != nil {
+			t.Fatal(err)
+		}
+		sum += failureRate(steps[len(steps)-1])
+	}
+
+	if got, want := sum/shrinks, minShare*failureRate(original); got < want {
+		t.Errorf("the shrunk cases fail at a mean rate of %.2f, want at least %.2f", got, want)
 	}
 }
