@@ -24,7 +24,7 @@ type raceSearch struct {
 // maxLeaderFunctions is about as many as a hunt of a quarter of an hour holds.
 const maxLeaderFunctions = 60
 
-// RaceCoverage counts the races in runs with a verdict whose main fault was verified.
+// RaceCoverage counts the races in runs with a verdict whose faults were all verified.
 type RaceCoverage struct {
 	Runs        int `json:"runs"` // which [Report.Runs] includes
 	Bursts      int `json:"bursts"`
@@ -34,7 +34,7 @@ type RaceCoverage struct {
 
 	// Functions run only on the leader, and are held in this order.
 	Functions []string `json:"functions,omitempty"`
-	// Held lists those of them in which a call was seen to wait.
+	// Held lists those of them whose race counts.
 	Held []string `json:"held,omitempty"`
 	// NextHold counts the holds of all runs that have ended, so that a resumed hunt continues with the next function.
 	NextHold int `json:"next_hold"`
@@ -136,12 +136,22 @@ func (r *raceSearch) newRaceJob(kind raceKind) *search.Job {
 	}
 
 	return r.newSessionJob(s, func(round search.Round, o search.RunResult) (bool, error) {
-		isVerified := o.HasVerdict() && slices.ContainsFunc(o.Events, func(e run.Event) bool {
-			return e.Fault == s.mainFaultIDs[0] && search.IsFaultVerified(e)
-		})
-		r.Report.Races.add(kind, function, isVerified)
+		r.Report.Races.add(kind, function, o.HasVerdict() && areAllFaultsVerified(race, o.Events))
 		return o.HasVerdict() || o.Excused || o.ExitedUnderTracer, r.recordRun(s.withStartedPlans(o.Events), round, o)
 	})
+}
+
+// areAllFaultsVerified reports whether a race took place. Any one of its faults alone is an ordinary plan.
+func areAllFaultsVerified(race Plan, events []run.Event) bool {
+	verified := map[string]bool{}
+	for _, e := range events {
+		if search.IsFaultVerified(e) {
+			verified[e.Fault] = true
+		}
+	}
+
+	faults, _ := search.SplitFaultsAndActions(race.Faults)
+	return len(verified) == len(faults)
 }
 
 func (c *RaceCoverage) add(kind raceKind, function string, isVerified bool) {

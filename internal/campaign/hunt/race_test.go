@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -30,6 +31,15 @@ func newRacePlanner(supports func(search.Fault) bool, hasActions bool) *failover
 
 func entriesOf(p Plan, kind string) []search.Fault {
 	return slices.DeleteFunc(slices.Clone(p.Faults), func(f search.Fault) bool { return f.Kind != kind })
+}
+
+// verificationsOf returns the events of a run in which each fault was verified.
+func verificationsOf(timeline []search.Fault) (events []run.Event) {
+	faults, _ := search.SplitFaultsAndActions(timeline)
+	for i := range faults {
+		events = append(events, run.Event{Type: run.FaultMeasured, Fault: fmt.Sprint("f", i+1), Bit: run.EffectVerified})
+	}
+	return events
 }
 
 func TestBurstEntersTheLogAsTheLeaderIsCutOff(t *testing.T) {
@@ -144,7 +154,7 @@ func TestResumedHuntHoldsTheNextFunctionsAndCountsOnlyVerifiedRaces(t *testing.T
 		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 			holds := entriesOf(Plan{Faults: r.Faults}, plan.CodeDelay)
 			if len(holds) == 0 {
-				return cleanResult, nil, nil
+				return cleanResult, verificationsOf(r.Faults[:min(1, len(r.Faults))]), nil
 			}
 			if r.Trials != nil {
 				t.Errorf("%s does not keep its planned times", r.Label)
@@ -155,9 +165,9 @@ func TestResumedHuntHoldsTheNextFunctionsAndCountsOnlyVerifiedRaces(t *testing.T
 			function := strings.Trim(holds[0].Params.Get("function"), `"`)
 			heldByRun[r.Label] = function
 			if function == "unreached" {
-				return cleanResult, nil, nil
+				return cleanResult, verificationsOf(r.Faults)[1:], nil
 			}
-			return cleanResult, []run.Event{{Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified}}, nil
+			return cleanResult, verificationsOf(r.Faults), nil
 		}), t.TempDir())
 
 		h.Report.SearchTime = int64(openingTime)
@@ -171,7 +181,7 @@ func TestResumedHuntHoldsTheNextFunctionsAndCountsOnlyVerifiedRaces(t *testing.T
 			t.Fatalf("held %v: %v", heldByRun, err)
 		}
 		if races := r.Races; !slices.Equal(races.Held, []string{"b", "a"}) || races.NextHold != 1+len(heldByRun) ||
-			races.Holds >= len(heldByRun) || races.Bursts > 0 {
+			races.Holds >= len(heldByRun) || races.Bursts+races.LateReplies > 0 {
 			t.Errorf("after %d holds: %+v", len(heldByRun), races)
 		}
 	})
@@ -203,7 +213,7 @@ func TestHuntWithoutStacksGivesUpOnHoldsButKeepsItsOtherRaces(t *testing.T) {
 			if r.RecordStacks {
 				samplingRuns.Add(1)
 			}
-			return cleanResult, []run.Event{{Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified}}, nil
+			return cleanResult, verificationsOf(r.Faults), nil
 		}), t.TempDir())
 		h.Report.Failovers = &FailoverCoverage{Outages: 1, Completed: 1, Times: []time.Duration{time.Second}}
 		h.UseFailovers()
