@@ -50,7 +50,7 @@ func TestResultScreenBeginsWithTheFinding(t *testing.T) {
 		{"a violation", 9, search.Findings{Violations: []search.Finding{staleRead}}, []string{
 			"VIOLATION  stale read  (exit 3)\n  n1 returned an old value\n",
 			"fails in 2 of 3 runs\n           fails in 0 of 3 runs without any fault\n" +
-				"Reproduce  sudo brownout run h/found-1.yaml\n",
+				"Reproduce  sudo brownout run h/found-1.yaml --repeat 4\n",
 		}},
 		{
 			"a violation and a failed recovery", 9,

@@ -2,7 +2,6 @@ package search
 
 import (
 	"fmt"
-	"math"
 	"slices"
 )
 
@@ -66,9 +65,7 @@ func retryWithDefaultModel(c Case, strict FailureRate, fails FailFunc) (*ModelCh
 	m := &ModelCheck{RequiredModel: "unknown", StrictRuns: FailureCount{strict.Hits, strict.N}}
 	need := triesPerCase // Without a known failure rate, only a failing run is informative.
 	if strict.Hits > 0 {
-		// Adding 0.5 keeps a few tries from implying a failure rate of 100 %.
-		p := float64(strict.Hits) / (float64(strict.N) + 0.5)
-		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
+		need = max(need, runsToSeeFailure(strict))
 	}
 	c.Faults = WithDefaultPowerLossModel(c.Faults)
 	for m.DefaultRuns.Tries < min(need, maxTriesPerStep) {

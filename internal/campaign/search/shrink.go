@@ -16,6 +16,15 @@ type FailFunc func(Case) (bool, error)
 // A FailureRate is a case's number of failures out of its attempts.
 type FailureRate = stats.Ratio
 
+// failureProbability estimates the chance that the next run fails. It stays below 1, which a few tries cannot prove.
+func failureProbability(r FailureRate) float64 { return float64(r.Hits) / (float64(r.N) + 0.5) }
+
+// runsToSeeFailure returns the number of runs of which at least one fails with a chance of 95 %. r must have a failure.
+func runsToSeeFailure(r FailureRate) int {
+	const chanceOfNone = 0.05
+	return int(math.Ceil(math.Log(chanceOfNone) / math.Log(1-failureProbability(r))))
+}
+
 // maxReproduceRounds is the number of rounds over all candidates after which a failure counts as too rare to reproduce.
 const maxReproduceRounds = 4
 
@@ -59,8 +68,7 @@ const (
 // NewSequentialFailFunc returns a function that reports whether a smaller case still fails about as often as rate. It
 // uses Wald's sequential probability ratio test of rate against a quarter of rate.
 func NewSequentialFailFunc(rate FailureRate, fails FailFunc) FailFunc {
-	// Keep the rate away from 0 and 1, which a few tries cannot establish.
-	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1)
+	high := max(failureProbability(rate), 0.1) // A few tries cannot prove a lower rate.
 	low := high / rejectRateFactor
 	threshold := math.Log((1 - decisionErrorRate) / decisionErrorRate)
 	return func(c Case) (bool, error) {

@@ -167,7 +167,7 @@ func (f *Finding) describe(label, unit string, reproduction []summary.Row) descr
 	if d.reason != f.Why {
 		rows = append(rows, summary.Row{Label: "Evidence", Text: f.Why, IsDetail: true})
 	}
-	d.section.Rows = append(rows, nextSteps(f.File, f.Run, f.Story)...)
+	d.section.Rows = append(rows, nextSteps(f.File, f.failureRate(), f.Run, f.Story)...)
 	d.section.Story = f.Story
 	d.section.Report = filepath.Join(f.Run, htmlpage.FileName)
 	d.section.Timeline = f.Timeline.ForPage(d.kind)
@@ -224,7 +224,7 @@ func (r FailedRecovery) describe() describedFailure {
 	return describedFailure{
 		label: "Stuck", kind: nameFailure("the store did not recover", r.StuckReplica), reason: r.Why,
 		section: summary.Section{
-			Rows:     append(rows, nextSteps(r.File, r.Run, r.Story)...),
+			Rows:     append(rows, nextSteps(r.File, FailureRate{}, r.Run, r.Story)...),
 			Timeline: r.Timeline.ForPage(noRecovery),
 			Story:    r.Story,
 			Report:   filepath.Join(r.Run, htmlpage.FileName),
@@ -232,14 +232,18 @@ func (r FailedRecovery) describe() describedFailure {
 	}
 }
 
-// nextSteps returns the log to read, and the commands that run a failure's scenario file and that show its run. story
-// may be nil, and file may be empty.
-func nextSteps(file, runDir string, story *run.Story) (rows []summary.Row) {
+// nextSteps returns the log to read, and the commands that run a failure's scenario file and that show its run. rate
+// is that of the file. story may be nil, and file may be empty.
+func nextSteps(file string, rate FailureRate, runDir string, story *run.Story) (rows []summary.Row) {
 	if advice := text.AdviseOnStory(story); advice != "" {
 		rows = append(rows, summary.Row{Label: "Next", Text: advice + ", in the failed run"})
 	}
 	if file != "" {
-		rows = append(rows, summary.Row{Label: "Reproduce", Command: []string{"run", file}, NeedsRoot: true, Link: file})
+		command := []string{"run", file}
+		if isFlaky := 0 < rate.Hits && rate.Hits < rate.N; isFlaky {
+			command = append(command, "--repeat", fmt.Sprint(runsToSeeFailure(rate)))
+		}
+		rows = append(rows, summary.Row{Label: "Reproduce", Command: command, NeedsRoot: true, Link: file})
 	}
 	rows = append(rows, summary.Row{
 		Label: "Failed run", Command: []string{"show", runDir}, Link: filepath.Join(runDir, htmlpage.FileName),
