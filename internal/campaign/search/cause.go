@@ -17,11 +17,13 @@ type Cause struct {
 	Symptoms []string `json:"symptoms,omitempty"`
 	// Needs lists the kinds of fault and action in the smallest failing case, or else in the first suspect.
 	Needs []string `json:"needs,omitempty"`
-	// Settings lists the settings without which that case no longer failed. It lacks any that shrinking has not tried.
+	// Settings lists the settings without which that case no longer failed.
 	Settings []Setting `json:"settings,omitempty"`
+	// OtherSettings lists the rest of its settings, which it may or may not need.
+	OtherSettings []Setting `json:"other_settings,omitempty"`
 	// IsSingleNode is [Case.IsSingleNode] of that case.
 	IsSingleNode bool `json:"single_node,omitempty"`
-	// Repeats lists the directories of the later runs that failed in the same way.
+	// Repeats lists the directories of the other runs that failed in the same way.
 	Repeats []string `json:"repeats,omitempty"`
 }
 
@@ -89,6 +91,8 @@ func (c Case) hasOnlyNeededSettings() bool { return len(c.neededSettings) == len
 // setNeeds records what the smallest failing case has.
 func (c *Cause) setNeeds(smallest Case) {
 	c.Settings = smallest.neededSettings
+	isNeeded := func(s Setting) bool { return slices.ContainsFunc(c.Settings, s.Equal) }
+	c.OtherSettings = slices.DeleteFunc(slices.Clone(smallest.Settings), isNeeded)
 	c.IsSingleNode = smallest.IsSingleNode
 	c.Needs = nil
 	for _, f := range smallest.Faults {
@@ -96,9 +100,9 @@ func (c *Cause) setNeeds(smallest Case) {
 	}
 }
 
-// outline returns a case with the size and the kinds of fault that setNeeds has recorded.
+// outline returns a case with the size, the settings and the kinds of fault that setNeeds has recorded.
 func (c Cause) outline() Case {
-	outline := Case{IsSingleNode: c.IsSingleNode}
+	outline := Case{IsSingleNode: c.IsSingleNode, Settings: slices.Concat(c.Settings, c.OtherSettings)}
 	for _, kind := range c.Needs {
 		outline.Faults = append(outline.Faults, Fault{Kind: kind})
 	}
@@ -140,8 +144,7 @@ func (f *Finding) hasSymptomOf(failure Finding) bool {
 
 // isPossibleIn reports whether a case has what the finding needs. call is the call that the case disturbs.
 func (f *Finding) isPossibleIn(c Case, call string) bool {
-	needsOnlySettings := f.Cause.Needs == nil && f.Cause.Settings != nil // A repeat may have shown that.
-	if len(f.Faults) == 0 || needsOnlySettings {
+	if len(f.Faults) == 0 {
 		return f.Cause.IsSuspectedIn(c)
 	}
 

@@ -219,8 +219,8 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	return r.addViolation(ctx, all)
 }
 
-// addViolation records the reproduced failure as a violation, and shrinks it. If that shows it to repeat an earlier
-// violation, it is counted there instead.
+// addViolation records the reproduced failure as a violation, and shrinks it. If that shows it to have the cause
+// of an earlier violation, the two are merged.
 func (s *shrinker) addViolation(ctx context.Context, all *Findings) error {
 	index := len(all.Violations)
 	name := fmt.Sprint("found-", index+1)
@@ -238,7 +238,7 @@ func (s *shrinker) addViolation(ctx context.Context, all *Findings) error {
 	}
 
 	if same := s.findSameCause(s.smallest); same != nil {
-		err = errors.Join(err, s.countUnder(same))
+		err = errors.Join(err, s.mergeInto(same))
 		all.Violations = s.earlier
 		all.moveUnconfirmedTo(same)
 		return err

@@ -19,9 +19,8 @@ func (c Cause) features() []Setting {
 	})
 }
 
-// findSameCause returns the earlier violation that the finding repeats, or nil. Such a violation has shown the
-// finding's main symptom, and needs one of its features. The finding's other symptoms are no evidence, since its runs
-// can meet the earlier bug too. A crash can damage the data in any way, so both or neither must need one.
+// findSameCause returns the earlier violation with the finding's cause, or nil. Such a violation has shown the
+// finding's main symptom. The finding's other symptoms are no evidence, since its runs can meet the earlier bug too.
 //
 // c is a step in shrinking the finding.
 func (s *shrinker) findSameCause(c Case) *Finding {
@@ -30,39 +29,60 @@ func (s *shrinker) findSameCause(c Case) *Finding {
 
 	for i := range s.earlier {
 		earlier := &s.earlier[i]
-		sharesFeature := Case{Settings: later.Settings}.CountSettings(earlier.Cause.features()) > 0
-		if earlier.hasSymptomOf(*s.finding) && sharesFeature && later.needsCrash() == earlier.Cause.needsCrash() {
+		// The finding would have explained the earlier one, had it come first.
+		explainsEarlier := isSimplerThan(c, earlier) && later.IsSuspectedIn(earlier.Cause.outline())
+		if earlier.hasSymptomOf(*s.finding) && (explainsEarlier || later.sharesFeatureWith(earlier.Cause)) {
 			return earlier
 		}
 	}
 	return nil
 }
 
+// sharesFeatureWith reports whether two causes need a common feature. A crash can damage the data in any way, so both
+// or neither must need one.
+func (c Cause) sharesFeatureWith(other Cause) bool {
+	return Case{Settings: c.Settings}.CountSettings(other.features()) > 0 && c.needsCrash() == other.needsCrash()
+}
+
+// isSimplerThan reports whether a case does without the faults that a finding needs.
+func isSimplerThan(c Case, f *Finding) bool { return len(c.Faults) == 0 && len(f.Faults) > 0 }
+
 var errKnownCause = errors.New("the finding repeats an earlier one")
 
-// stopAtKnownCause makes shrinking end with errKnownCause as soon as the finding turns out to repeat an earlier one.
+// stopAtKnownCause makes shrinking end with errKnownCause as soon as the finding turns out to repeat an earlier one,
+// unless its scenario is going to replace that one's.
 func (s *shrinker) stopAtKnownCause(fails FailFunc) FailFunc {
 	return func(c Case) (bool, error) {
-		if s.findSameCause(c) != nil {
+		if same := s.findSameCause(c); same != nil && !isSimplerThan(c, same) {
 			return false, errKnownCause
 		}
 		return fails(c)
 	}
 }
 
-// countUnder turns the finding into a repeat of an earlier one, which then needs only what both have. So it explains
-// the next such failure at once. The repeat's scenario takes the name of its run.
-func (s *shrinker) countUnder(earlier *Finding) error {
-	earlier.Cause.Repeats = append(earlier.Cause.Repeats, s.finding.Run)
-
-	isNeedless := func(setting Setting) bool { return !slices.ContainsFunc(s.smallest.Settings, setting.Equal) }
-	earlier.Cause.Settings = slices.DeleteFunc(slices.Clone(earlier.Cause.Settings), isNeedless)
-	if len(s.smallest.Faults) == 0 {
-		earlier.Cause.Needs = nil
+// mergeInto makes one entry of the finding and an earlier one. The entry has the simpler scenario, and the other takes
+// the name of its run. The cause needs only the settings that both have, so it explains the next such failure at once.
+func (s *shrinker) mergeInto(earlier *Finding) error {
+	err := os.Remove(s.finding.File)
+	listed, repeat := earlier, s.finding
+	name := filepath.Base(repeat.Run)
+	if isSimplerThan(s.smallest, earlier) {
+		listed, repeat = repeat, listed
+		name = strings.TrimSuffix(filepath.Base(earlier.File), ".yaml")
+		renameErr := os.Rename(earlier.File, filepath.Join(s.Dir, filepath.Base(earlier.Run)+".yaml"))
+		err = errors.Join(err, renameErr, os.RemoveAll(s.chartFile(name)))
 	}
+	err = errors.Join(err, s.writeScenario(name))
 
-	removeErr := os.Remove(s.finding.File)
-	writeErr := s.writeScenario(filepath.Base(s.finding.Run))
-	s.Logf("%s: counted under %s, which has that symptom and needs the same feature", s.finding.File, earlier.File)
-	return errors.Join(removeErr, writeErr)
+	ofRepeat := repeat.Cause.outline().Settings
+	isNeedless := func(setting Setting) bool { return !slices.ContainsFunc(ofRepeat, setting.Equal) }
+	merged := *listed
+	merged.After, merged.Plans = earlier.After, earlier.Plans
+	merged.Cause.Settings = slices.DeleteFunc(slices.Clone(listed.Cause.Settings), isNeedless)
+	merged.Cause.Symptoms = appendNew(listed.symptoms(), earlier.symptoms()...)
+	merged.Cause.Repeats = append(earlier.Cause.Repeats, repeat.Run)
+
+	s.Logf("%s: counted under %s, which has that symptom and similar needs", filepath.Base(repeat.Run), merged.File)
+	*earlier = merged
+	return err
 }

@@ -96,16 +96,15 @@ func TestFindingWhoseRunsAlsoMeetAnEarlierBugIsItsOwn(t *testing.T) {
 
 func TestRepeatKeepsItsScenarioAndExplainsTheNextOne(t *testing.T) {
 	const stale = "stale read"
-	compaction := Fault{Kind: "store.compact", Params: "on: all"}
 
-	l := searchTriggers(t, newTrigger(stale, "abc", compaction), newTrigger(stale, "xya"), newTrigger(stale, "az"))
+	l := searchTriggers(t, newTrigger(stale, "abc"), newTrigger(stale, "xya"), newTrigger(stale, "az"))
 
 	found := l.findings.Violations
 	if len(found) != 1 || len(found[0].Cause.Repeats) != 2 {
 		t.Fatalf("got %+v, want one finding with two repeats", found)
 	}
-	if c := found[0].Cause; c.Needs != nil || len(c.Settings) != 1 || c.Settings[0][0] != "workload.a=1" {
-		t.Errorf("the cause needs %q and %q, want only the common feature", c.Needs, c.Settings)
+	if settings := found[0].Cause.Settings; len(settings) != 1 || settings[0][0] != "workload.a=1" {
+		t.Errorf("the cause needs %q, want only the common feature", settings)
 	}
 
 	scenario, err := os.ReadFile(filepath.Join(l.Dir, "run-2.yaml"))
@@ -114,5 +113,49 @@ func TestRepeatKeepsItsScenarioAndExplainsTheNextOne(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(l.Dir, "run-3.yaml")); err == nil {
 		t.Error("the third run was reproduced, although the cause explains it")
+	}
+}
+
+func TestFindingWithoutFaultsIsListedWhicheverComesFirst(t *testing.T) {
+	const stale = "stale read"
+	afterCrash, plain := newTrigger(stale, "abx", kill), newTrigger(stale, "abc")
+
+	for _, order := range [][]trigger{{afterCrash, plain}, {plain, afterCrash}} {
+		l := searchTriggers(t, order...)
+
+		found := l.findings.Violations
+		if len(found) != 1 {
+			t.Fatalf("got %+v, want one finding", found)
+		}
+		f := found[0]
+		if f.Faults != nil || f.Tries != l.Tries || len(f.Cause.Repeats) != 1 || f.Cause.Repeats[0] == f.Run {
+			t.Errorf("got %+v, want the measured finding without faults, and the other as its repeat", f)
+		}
+		if files, _ := filepath.Glob(filepath.Join(l.Dir, "found-*")); !slices.Equal(files, []string{f.File}) {
+			t.Errorf("the files are %q, want only %s", files, f.File)
+		}
+	}
+}
+
+func TestReplacedFindingKeepsItsScenario(t *testing.T) {
+	l := searchTriggers(t, newTrigger("stale read", "ab", kill), newTrigger("stale read", "ac"))
+
+	scenario, err := os.ReadFile(filepath.Join(l.Dir, "run-1.yaml"))
+	if err != nil || !strings.Contains(string(scenario), "Cut after no fault") {
+		t.Errorf("want the first run's scenario; got %v\n%s", err, scenario)
+	}
+}
+
+func TestFindingWithoutFaultsReplacesOneThatMayNeedItsSettings(t *testing.T) {
+	later := Case{neededSettings: newTrigger("", "abc").Settings}
+
+	for settings, want := range map[string]bool{"abxyz": true, "axyz": false} {
+		earlier := Finding{Faults: []string{kill.String()}}
+		earlier.Cause.setNeeds(newTrigger("", settings, kill).Case) // Shrinking has tried none of them.
+
+		s := shrinker{finding: &Finding{}, earlier: []Finding{earlier}}
+		if got := s.findSameCause(later) != nil; got != want {
+			t.Errorf("replaces a finding with the settings %s: %v, want %v", settings, got, want)
+		}
 	}
 }

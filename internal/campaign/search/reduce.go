@@ -311,5 +311,8 @@ func (s *shrinker) writeScenario(name string) (err error) {
 	if len(f.PrefixFailureRates) == 0 {
 		return nil
 	}
-	return run.WriteFile(filepath.Join(s.Dir, name+".svg"), []byte(newFailureRateChart(f).SVG()))
+	return run.WriteFile(s.chartFile(name), []byte(newFailureRateChart(f).SVG()))
 }
+
+// chartFile returns the path of the chart that belongs to the scenario with the given name.
+func (l *Lab) chartFile(name string) string { return filepath.Join(l.Dir, name+".svg") }
