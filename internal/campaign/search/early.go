@@ -35,8 +35,8 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyReproductionJobs()) {
 			e.tries += len(cases)
 			// Ignore the error. The regular reproduction after the search pauses will report it.
-			failed, _ := l.runCases(ctx, cases, e.finding)
-			if i := slices.Index(failed, true); i >= 0 {
+			results, _ := e.runCases(ctx, cases)
+			if i := slices.IndexFunc(results, e.finding.IsReproducedBy); i >= 0 {
 				e.smallest = cases[i]
 				e.rate.Add(true)
 				return

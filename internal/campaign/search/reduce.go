@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"slices"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -189,102 +185,6 @@ func rejectInconclusive(fails FailFunc) FailFunc {
 		}
 		return hit, err
 	}
-}
-
-// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as the finding. The function
-// counts its runs in s.tries, and returns an error once ctx has ended.
-//
-// A case is nearly always tried several times in a row. The function therefore starts several runs in parallel (as many
-// as jobs), buffers their results, and returns one result per call.
-func (s *shrinker) newFailFunc(ctx context.Context, jobs int) FailFunc {
-	if s.finding.Kind == retryStorm { // parallel storms would share the CPUs, and each would stay below the limit
-		jobs = 1
-	}
-	var pendingCase []string // overrides of the case that the pending results belong to
-	var pending []bool
-	return func(c Case) (failed bool, err error) {
-		if len(pending) == 0 || !slices.Equal(pendingCase, c.Set(nil)) {
-			if _, err := s.Testbed.Source(c); err != nil {
-				return false, nil // The case is invalid, which can happen because some settings depend on others.
-			}
-			s.showAttempt(ctx, c)
-			if pending, err = s.runCases(ctx, slices.Repeat([]Case{c}, jobs), s.finding); err != nil {
-				return false, err
-			}
-			pendingCase = c.Set(nil)
-			s.tries += jobs
-		}
-		failed = pending[0]
-		pending = pending[1:]
-		return failed, nil
-	}
-}
-
-// showAttempt describes the next run of c for the progress messages, with the time until ctx ends the current step.
-func (s *shrinker) showAttempt(ctx context.Context, c Case) {
-	activity := fmt.Sprintf("%s; attempt %d takes %s", s.step, s.tries+1, FormatSeconds(int64(c.Length())))
-	if end, ok := ctx.Deadline(); ok {
-		activity += fmt.Sprintf("; ends by %s", FormatSeconds(int64(end.Sub(s.progress.startedAt))))
-	}
-	s.setActivity(activity)
-}
-
-// runCases runs the cases in parallel, and reports for each whether it failed in the same way as f.
-func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, error) {
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	failed := make([]bool, len(cases))
-	symptoms := make([][]string, len(cases))
-	var group errgroup.Group
-	group.SetLimit(l.capClusters(len(cases)))
-	for i, c := range cases {
-		r := Round{Case: c, Seed: findingSeed, Dir: filepath.Join(l.Dir, fmt.Sprint("try-", i+1)), Again: true}
-		group.Go(func() (err error) {
-			if r.File, err = l.Write(c, filepath.Base(r.Dir), r.Seed, ""); err != nil {
-				return err
-			}
-			defer os.Remove(r.File)
-
-			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
-				o, err := l.RunRound(ctx, r)
-				failed[i] = f.IsReproducedBy(o)
-				if failed[i] && c.hasOnlyNeededSettings() {
-					symptoms[i] = o.Symptoms
-				}
-				if o.HasVerdict() && !o.Kept && !failed[i] {
-					l.sawOtherFailure.Store(true)
-				}
-				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.HasVerdict() || ctx.Err() != nil {
-					return err
-				}
-				if n == MaxInconclusiveRuns {
-					return NewInconclusiveRunsError(o.Why)
-				}
-			}
-		})
-	}
-	err := group.Wait()
-	f.Cause.Symptoms = appendNew(slices.Clip(f.symptoms()), slices.Concat(symptoms...)...)
-	if errors.Is(err, errInconclusiveRuns) && slices.Contains(failed, true) {
-		err = nil
-	}
-	if err := errors.Join(err, context.Cause(ctx)); err != nil {
-		return nil, err
-	}
-	return failed, nil
-}
-
-// IsReproducedBy reports whether a run with outcome o failed in the same way as the finding.
-func (f *Finding) IsReproducedBy(o RunResult) bool {
-	if f.Kind == noRecovery {
-		return o.FailedToRecover()
-	}
-	// A workload's own labels tell bugs apart. In a key-value history, one bug can cause many kinds of wrong reply.
-	if f.IsLabelled {
-		return slices.Contains(o.Symptoms, symptomOfKind(f.Kind))
-	}
-	return o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety)
 }
 
 // writeScenario saves the case as the finding's scenario.
