@@ -58,6 +58,11 @@ func TestResultScreenBeginsWithTheFinding(t *testing.T) {
 			[]string{"VIOLATION  2 failures: stale read, the store did not recover", "Stuck      n2 does not start"},
 		},
 		{
+			"more findings than fit", 9,
+			search.Findings{Violations: slices.Repeat([]search.Finding{staleRead}, 7)},
+			[]string{"VIOLATION  7 failures: stale read", "the first 5 of 7 follow"},
+		},
+		{
 			"an unconfirmed failure", 9,
 			search.Findings{Unconfirmed: []search.Finding{staleRead}},
 			[]string{"INCONCLUSIVE  suspected, but not confirmed: stale read"},

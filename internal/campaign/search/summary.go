@@ -56,8 +56,7 @@ func (f Findings) Summarize(e Effort, coverage summary.Section) summary.Summary 
 	if len(failures) == 1 {
 		s.Reason = failures[0].reason
 	} else if len(failures) > MaxListed {
-		s.Reason = fmt.Sprintf("%d runs failed; the page and --details show more than the first %d", len(failures),
-			MaxListed)
+		s.Reason = fmt.Sprintf("the first %d of %d follow; the page and --details show all", MaxListed, len(failures))
 	}
 	for i, failure := range failures {
 		section := failure.section
