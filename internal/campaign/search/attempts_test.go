@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"brownout/internal/run"
 )
@@ -51,5 +52,29 @@ func TestAttemptRepeatsRunsOnlyUntilOneHasAVerdict(t *testing.T) {
 		if runs := testbed.runs.Load(); runs != tt.runs {
 			t.Errorf("%s: %d runs, want %d", name, runs, tt.runs)
 		}
+	}
+}
+
+// A rarelyFailingTestbed shows a stale read in the search's run, and in only the first ordinary run.
+type rarelyFailingTestbed struct {
+	buggyStore
+	runs *atomic.Int32
+}
+
+func (s rarelyFailingTestbed) Run(ctx context.Context, r Round) (run.Result, error) {
+	if s.runs.Add(1) <= 2 {
+		return violationOf("stale read"), writeEmptyEvents(r.Dir)
+	}
+	return s.buggyStore.Run(ctx, r)
+}
+
+func TestRateOfARareFindingIncludesTheRunThatReproducedIt(t *testing.T) {
+	l := collecting()
+	l.ShrinkTimeout = time.Hour
+	l.Tries = 10
+
+	found := l.searchOn(t, rarelyFailingTestbed{runs: new(atomic.Int32)}, kill).Violations
+	if want := (FailureRate{Hits: 1, N: 11}); len(found) != 1 || found[0].failureRate() != want {
+		t.Errorf("got %+v, want one finding with the rate %v", found, want)
 	}
 }

@@ -151,6 +151,9 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 			s.beginStep("measuring the failure rate")
 			smallest, rate, err = ConfirmShrunkCase(all, s.Tries, failsAlone)
 		}
+		if isUnshrunk := err == nil && rate.Hits == 0; isUnshrunk { // The runs that reproduced that case count too.
+			rate = FailureRate{Hits: s.rate.Hits, N: s.rate.N + rate.N}
+		}
 		// If the time was too short for the shrunk case to fail again, keep the case whose failure rate is known.
 		if rate.Hits > 0 || !isTimeout(err) {
 			s.smallest, s.rate = smallest, rate
