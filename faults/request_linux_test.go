@@ -68,6 +68,22 @@ func (a app) dial(t *testing.T) (net.Conn, error) {
 	return conn, err
 }
 
+// stopListening closes the port at once. After Close, it would stay open in a child process that a parallel test has
+// just forked.
+func (a app) stopListening(t *testing.T) {
+	t.Helper()
+	raw, err := a.listener.(syscall.Conn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var shutdownErr error
+	err = raw.Control(func(fd uintptr) { shutdownErr = syscall.Shutdown(int(fd), syscall.SHUT_RD) })
+	if err := errors.Join(err, shutdownErr); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func (a app) mustDial(t *testing.T) net.Conn {
 	t.Helper()
 	conn, err := a.dial(t)
@@ -148,7 +164,7 @@ func TestLiveRequestFaultIsVerifiedOnlyOnceItHitsTheApplication(t *testing.T) {
 	}
 	heal()
 	expectReply(t, conn, "/pay", usualAddresses)
-	a.listener.Close()
+	a.stopListening(t)
 	if _, err := a.dial(t); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("connecting to a closed port behind the proxy: %v", err)
 	}
