@@ -606,11 +606,11 @@ func TestLoadReportsStallWhenGeneratorOversleeps(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.close()
-	slept := false
+	var from time.Duration // later than at, if the host has stalled the generator too
 	rep, err := p.run(t.Context(), func(ctx context.Context, until time.Time) error {
-		if !slept && !until.Before(p.clock.Time(at)) {
-			slept = true
-			until = until.Add(long)
+		if from == 0 && !until.Before(p.clock.Time(at)) {
+			from = max(until.Sub(p.clock.Time(0)), time.Since(p.clock.Time(0)))
+			until = p.clock.Time(from + long)
 		}
 		return sleepUntil(ctx, until)
 	}, nil)
@@ -618,9 +618,9 @@ func TestLoadReportsStallWhenGeneratorOversleeps(t *testing.T) {
 		t.Fatal(err)
 	}
 	i := slices.IndexFunc(rep.Stalls,
-		func(s run.Span) bool { return s.Start <= int64(at+50*time.Millisecond) && s.End >= int64(at+long) })
+		func(s run.Span) bool { return s.Start <= int64(from+long/2) && s.End >= int64(from+long) })
 	if i < 0 {
-		t.Errorf("still = %+v, want one from %v to %v", rep.Stalls, at, at+long)
+		t.Errorf("still = %+v, want one from %v to %v", rep.Stalls, from, from+long)
 	}
 	got, _ := run.Pack(rep)["still"].([]any)
 	if len(got) != len(rep.Stalls) {
