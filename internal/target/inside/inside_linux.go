@@ -53,9 +53,6 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("GET %s: %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), secret.MaskAndTruncate(e.Text, 200))
 }
 
-// maxBodyBytes limits how much of a response body is read.
-const maxBodyBytes = 16 << 20
-
 // Get returns the response body for url, whose host must be an IP address. It uses the node's credentials and TLS
 // settings.
 func (h *HTTPClient) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, error) {
@@ -71,7 +68,7 @@ func (h *HTTPClient) Get(ctx context.Context, n *cluster.Node, url string) ([]by
 		return nil, err
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes))
+	b, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return nil, fmt.Errorf("GET %s: %w", url, err)
 	}
@@ -86,11 +83,7 @@ func (h *HTTPClient) client(n *cluster.Node) *http.Client {
 	defer h.mu.Unlock()
 	c, ok := h.clients[n.Name()]
 	if !ok {
-		c = &http.Client{Transport: &http.Transport{
-			MaxIdleConnsPerHost: 4,
-			IdleConnTimeout:     30 * time.Second,
-			DialContext:         n.Access().DialAny(Dialer(n)),
-		}}
+		c = &http.Client{Transport: newTransport(n.Access().DialAny(Dialer(n)))}
 		if h.clients == nil {
 			h.clients = map[string]*http.Client{}
 		}
