@@ -14,7 +14,7 @@ const protocolPositionTimeout = 3 * time.Second
 
 // addPosition adds a replica's position to its status. The scenario's probe takes precedence over the protocol's
 // query, which is skipped if the query for the role has read the position too.
-func (t *Target) addPosition(ctx context.Context, n *cluster.Node, st *cluster.Status) {
+func (t *Target) addPosition(ctx context.Context, n *cluster.Node, st *cluster.Status, leaderResponse []byte) {
 	declared := t.spec.Position
 	lacksPosition := st.Replication == cluster.Replication{}
 
@@ -23,7 +23,7 @@ func (t *Target) addPosition(ctx context.Context, n *cluster.Node, st *cluster.S
 	case declared.None:
 		st.Replication.Exempt = true
 	case declared.HasProbe():
-		query = t.declaredPositionQuery(n)
+		query = t.declaredPositionQuery(n, leaderResponse)
 	case lacksPosition && len(n.Replicas()) > 1 && plan.ProtocolOf(t.clientProtocol).Roles:
 		query = t.protocolPositionQuery(n, st.Role)
 	}
@@ -50,16 +50,25 @@ func (t *Target) positionPollerOf(n *cluster.Node) *positionPoller {
 	return &t.prober.stateOf(n, positionProbe).position
 }
 
-func (t *Target) declaredPositionQuery(n *cluster.Node) positionQuery {
+// declaredPositionQuery returns the query for the scenario's probe. It sends no request that the leader probe has just
+// sent.
+func (t *Target) declaredPositionQuery(n *cluster.Node, leaderResponse []byte) positionQuery {
 	probe := t.spec.Position
+	parse := func(response []byte) (uint64, cluster.Replication, error) {
+		position, err := extractPosition(response, probe)
+		return position, cluster.Replication{Known: true, Unit: probe.Unit}, err
+	}
+
 	return func(ctx context.Context) (uint64, cluster.Replication, error) {
+		if probe.HTTP != "" && probe.HTTP == t.spec.Leader.HTTP && leaderResponse != nil {
+			return parse(leaderResponse)
+		}
+
 		response, err := t.runPositionProbe(ctx, n)
 		if err != nil {
 			return 0, cluster.Replication{}, err
 		}
-
-		position, err := extractPosition(response, probe)
-		return position, cluster.Replication{Known: true, Unit: probe.Unit}, err
+		return parse(response)
 	}
 }
 

@@ -28,28 +28,30 @@ func isStandbyResponse(err error) bool {
 
 // Status implements [cluster.Target].
 func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	st, err := t.roleStatus(ctx, n)
+	st, leaderResponse, err := t.roleStatus(ctx, n)
 	if err == nil && n.Serves() {
-		t.addPosition(ctx, n, &st)
+		t.addPosition(ctx, n, &st, leaderResponse)
 	}
 	return st, err
 }
 
-// roleStatus returns a node's readiness and role.
-func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.Status, err error) {
+// roleStatus returns a node's readiness and role, and its response to the leader probe, if it was asked.
+func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.Status, response []byte, err error) {
 	defer func() { t.prober.setIsLeader(n, st.Role == cluster.RoleLeader) }()
+	if !n.Running() {
+		return cluster.Status{Node: n.Name()}, nil, cluster.ErrNotRunning
+	}
 	if err := t.checkReady(ctx, n, false); err != nil {
-		return cluster.Status{Node: n.Name()}, err
+		return cluster.Status{Node: n.Name()}, nil, err
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true}
 	q := t.spec.Leader
 	a := ProbeReport{Probe: leaderProbe}
 	places := NodeInfos(n)
 	self := slices.Index(n.All(), n)
-	var response []byte
 	switch {
 	case !n.Serves() || t.spec.Leaders == cluster.NoLeader:
-		return st, nil
+		return st, nil, nil
 	case q.Node != "":
 		a.Request = "fixed by the scenario"
 		response = []byte(q.Node)
@@ -77,7 +79,7 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 		st, response = t.redisStatus(ctx, n, &a)
 	default:
 		st.RoleOnly = true
-		return st, nil
+		return st, nil, nil
 	}
 	if isStandbyResponse(a.Err) {
 		st.Role = cluster.RoleFollower
@@ -97,12 +99,12 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 		t.prober.recordReport(n, a)
 	}
 	if a.Err != nil {
-		return cluster.Status{}, a.Err
+		return cluster.Status{}, nil, a.Err
 	}
 	if st.Role != "" || st.Absent {
 		t.hasRoles.Store(true)
 	}
-	return st, nil
+	return st, response, nil
 }
 
 // interpretLeaderProbe sets the role of n from its response to the scenario's probe.
@@ -225,7 +227,7 @@ func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) 
 		ctx = cluster.WithFreshRoles(ctx)
 	}
 
-	st, err := t.roleStatus(ctx, n)
+	st, _, err := t.roleStatus(ctx, n)
 	if st.Role == cluster.RoleLeader {
 		return n.Name(), err
 	}
