@@ -114,7 +114,7 @@ func TestViolationsAreRankedBySeverityThenTimeThenOperationCount(t *testing.T) {
 		{
 			"lock falls back to the rule for repeated values",
 			startingFrom("free").acquire(1, 0, 1).release(1, 2, 3).acquire(2, 4, 5).get("free", 6, 7), true,
-			"lost acknowledged write [3 4 5] at 7, 5 missed 4", 0,
+			"stale read [3 4 5] at 7, 5 missed 4", 0,
 		},
 		{
 			"repeated values add to other conflicts",

@@ -121,10 +121,16 @@ var conflictCases = []struct {
 		`of "b" had been acknowledged`,
 	},
 	{
-		"a first write that is lost", newTestHistory().put("a", 0, 1).get("-", 5, 6),
+		"a first write that is lost", newTestHistory().put("a", 0, 1).get("-", 5, 6).inFinalPhase(),
 		"lost acknowledged write",
 		[]int64{1, 2},
 		"found absent",
+	},
+	{
+		"history ends at the read that misses a write", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 5, 6),
+		"stale read",
+		[]int64{1, 2, 3},
+		`of "b" had been acknowledged`,
 	},
 	{
 		"reads alternate between two concurrent writes",
@@ -280,7 +286,7 @@ var conflictCases = []struct {
 	},
 	{
 		"value written twice is read and the overwriting value never is",
-		newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
+		newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).get("a", 8, 9).inFinalPhase(),
 		"lost acknowledged write",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged`,

@@ -128,28 +128,10 @@ func (f *conflictFinder) lateObservationLabel(a, b *keyVersion, reader *op) stri
 		return labelForLostWrite(b.writer)
 	case f.opProvingVersionBefore(b, reader.Call) != b.writer:
 		return labelNonMonotonic
-	case a.minReturn < b.writer.Call && b.writer.completed() && f.isWriteNeverSeen(b, reader):
+	case a.minReturn < b.writer.Call && b.writer.completed() && reader.Phase == finalPhase:
 		return labelForLostWrite(b.writer)
 	}
 	return labelStale
-}
-
-// isWriteNeverSeen reports whether b's write is lost rather than delayed. That is the case if reader is a final read,
-// or if after b took effect there was no other write and every read found the same value as reader.
-func (f *conflictFinder) isWriteNeverSeen(b *keyVersion, reader *op) bool {
-	if reader.Phase == finalPhase {
-		return true
-	}
-	for i := range f.ops {
-		o := &f.ops[i]
-		if o.observesState() && o.Call >= b.minReturn && !equalValues(o.Result, reader.Result) {
-			return false
-		}
-		if o.mayWrite() && o != b.writer && o.Call >= b.minReturn {
-			return false // a later write may have overwritten version b
-		}
-	}
-	return true
 }
 
 // nodeShowedDeletion reports whether the node that served reader had returned the deletion b before. In that case

@@ -20,13 +20,10 @@ func TestReadOfAnOldValueIsClassifiedAsStaleOrLost(t *testing.T) {
 		hist *testHistory
 		want string
 	}{
-		{"never seen", overwritten(), labelLostWrite},
+		{"never read again", overwritten(), labelStale},
+		{"missed again", overwritten().get("a", 12, 13), labelStale},
 		{"seen later", overwritten().get("b", 12, 13), labelStale},
-		{"seen as it returned", overwritten().get("b", 4, 5), labelStale},
-		{"seen only while in flight", overwritten().get("b", 3, 5), labelLostWrite},
 		{"may be overwritten", overwritten().put("c", 4, 5), labelStale},
-		{"another write began before it returned", overwritten().put("c", 3, 5), labelLostWrite},
-		{"instant write is never seen", old().put("b", 3, 3).get("a", 10, 11), labelLostWrite},
 		{"called as the old write returned", old().put("b", 2, 4).get("a", 10, 11), labelStale},
 		{
 			"missed by a final read after it was seen", overwritten().get("b", 5, 6).get("a", 20, 21).inFinalPhase(),

@@ -115,7 +115,7 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 		want          string // the heading of the conflict; "" if the history is linearizable
 		withoutSearch bool
 	}{
-		{"one client", missesOwnPut(h()), "lost acknowledged write [1 2] at 6, 2 missed 1", true},
+		{"one client", missesOwnPut(h()), "stale read [1 2] at 6, 2 missed 1", true},
 		{"second client at a time", missesOwnPut(addCorrectClient(h())), "stale read [3 4] at 6, 4 missed 3", true},
 		{
 			"third client, after a run at an earlier time",

@@ -169,7 +169,7 @@ func (f *conflictFinder) reportOverwrittenValue(reader, lastWriter, b *op, n int
 	case b.mayWrite():
 		label = labelStale
 		what = f.nameWithValue(b) + " had been acknowledged"
-		if f.isWriteNeverSeen(&keyVersion{writer: b, minReturn: b.ret}, reader) {
+		if reader.Phase == finalPhase || f.lostWrites[b.ID] {
 			label = labelForLostWrite(b)
 		}
 	}

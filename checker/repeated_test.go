@@ -60,7 +60,7 @@ func TestImpossibleReadsAreDetectedEvenIfWrittenValuesRepeat(t *testing.T) {
 	}{
 		{
 			"overwrite is never seen", puts().put("b", 4, 5).get("a", 6, 7),
-			conflict(labelLostWrite, 7, &Overtaken{4, 3}, 2, 3, 4),
+			conflict(labelStale, 7, &Overtaken{4, 3}, 2, 3, 4),
 		},
 		{
 			"overwrite is seen later", puts().put("b", 4, 5).get("a", 6, 7).get("b", 8, 9),
@@ -77,11 +77,11 @@ func TestImpossibleReadsAreDetectedEvenIfWrittenValuesRepeat(t *testing.T) {
 		},
 		{
 			"first write returns last", h().put("a", 0, 3).put("a", 1, 2).put("b", 4, 5).get("a", 6, 7),
-			conflict(labelLostWrite, 7, &Overtaken{4, 3}, 1, 3, 4),
+			conflict(labelStale, 7, &Overtaken{4, 3}, 1, 3, 4),
 		},
 		{
 			"both writes return together", h().put("a", 0, 3).put("a", 1, 3).put("b", 4, 5).get("a", 6, 7),
-			conflict(labelLostWrite, 7, &Overtaken{4, 3}, 2, 3, 4),
+			conflict(labelStale, 7, &Overtaken{4, 3}, 2, 3, 4),
 		},
 		{"value written once is left to other rules", h().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), nil},
 		{"unwritten value is left to other rules", puts().get("x", 4, 5), nil},
@@ -105,7 +105,7 @@ func TestImpossibleReadsAreDetectedEvenIfWrittenValuesRepeat(t *testing.T) {
 		},
 		{
 			"missed swap", puts().cas("a", "b", "a", 4, 5).get("a", 6, 7),
-			conflict(labelLostWrite, 7, &Overtaken{4, 3}, 2, 3, 4),
+			conflict(labelStale, 7, &Overtaken{4, 3}, 2, 3, 4),
 		},
 		{
 			"swap of an overwritten value", puts().put("b", 4, 5).cas("a", "c", "a", 6, 7),
@@ -113,7 +113,7 @@ func TestImpossibleReadsAreDetectedEvenIfWrittenValuesRepeat(t *testing.T) {
 		},
 		{
 			"rejected cas finds the value it would write", puts().put("b", 4, 5).cas("x", "a", "a", 6, 7),
-			conflict(labelLostWrite, 7, &Overtaken{4, 3}, 2, 3, 4),
+			conflict(labelStale, 7, &Overtaken{4, 3}, 2, 3, 4),
 		},
 		{
 			"last-called rejection returns first",

@@ -78,9 +78,9 @@ func TestViolationThatRestsOnAnErrorReplyHasARemedy(t *testing.T) {
 			refusalHasNoEffect, `["TRYAGAIN"]}}`,
 		},
 		{
-			"a loss after a resent put", redis,
+			"a missed write after a resent put", redis,
 			[]history.Op{resent(write(history.Put, "a", 0, 5), "LOADING"), write(history.Put, "b", 20, 25), get("a", 60)},
-			"writes", "",
+			"reads", "",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
