@@ -37,6 +37,10 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	deadline, _ := ctx.Deadline()
 	addr := net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), req.URL.Scheme)) // A redirect may name no port.
 	client := t.takeClient(addr)
+	// The client would connect for only half of the time, to leave the rest for other nodes.
+	client.Connect = func(_ context.Context, network, addr string) (net.Conn, error) {
+		return t.dial(ctx, network, addr)
+	}
 
 	isReused := client.IsOpen(addr)
 	resp, _, err := client.Exchange(ctx, addr, deadline, req, maxBodyBytes)
@@ -64,7 +68,7 @@ func (t *transport) takeClient(addr string) *httpclient.Client {
 
 	idle := t.idle[addr]
 	if len(idle) == 0 {
-		return httpclient.New(t.dial)
+		return new(httpclient.Client)
 	}
 	t.idle[addr] = idle[:len(idle)-1]
 	return idle[len(idle)-1]

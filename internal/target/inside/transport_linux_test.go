@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -35,7 +36,7 @@ func serve(t *testing.T, handler http.HandlerFunc) (string, *http.Client) {
 	t.Helper()
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	return server.URL, &http.Client{Transport: newTransport(nil)}
+	return server.URL, &http.Client{Transport: newTransport(new(net.Dialer).DialContext)}
 }
 
 func TestTransportFollowsARedirectOnTheSameConnection(t *testing.T) {
@@ -71,6 +72,20 @@ func TestTransportRepeatsARequestOnlyAfterAReusedConnection(t *testing.T) {
 	}
 	if got := requests.Load(); got != 5 {
 		t.Errorf("the server got %d requests, want 5", got)
+	}
+}
+
+func TestTransportGivesAHandshakeAllOfTheRequestsTime(t *testing.T) {
+	var limit time.Time
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		limit, _ = ctx.Deadline()
+		return nil, net.ErrClosed
+	}
+
+	earliest := time.Now().Add(time.Hour)
+	_, err := get(t.Context(), &http.Client{Transport: newTransport(dial)}, "http://127.0.0.1:1", time.Hour)
+	if !errors.Is(err, net.ErrClosed) || limit.Before(earliest) {
+		t.Errorf("got the error %v and the limit %v, want a limit of at least %v", err, limit, earliest)
 	}
 }
 
